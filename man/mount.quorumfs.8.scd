@@ -111,8 +111,8 @@ Unmount with *umount*(8), or as an ordinary user with *fusermount3 -u*. During a
 	its cluster shows a directory of root with mode 710, and returns EAGAIN for the free space and extended attributes.
 
 	Programs that change or copy attributes, such as *chmod*, *chown*, *setfacl*, *cp*, *rsync* and *tar*, wait for the
-	real ones. If any other program has received permissions that prove to be out of date, it gets ECANCELED when it lists
-	or changes the directory. So does the next change of the directory's attributes in the same session, and the
+	real ones. If any other program has received permissions that prove to be out of date, it gets ECANCELED when it
+	changes the directory or, unless it is a shell, lists it. So does the next change of the directory's attributes in the same session, and the
 	first attempt to set the old mode, owner or group on the directory from another session, or on another file from that
 	session. Repeat the command. The mount cannot stop a copy to another filesystem, and a restart of the mount process
 	ends these refusals.

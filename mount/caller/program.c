@@ -1,6 +1,9 @@
 /* program.c - see program.h. */
 #include "mount/caller/program.h"
 
+#include <limits.h>
+#include <unistd.h>
+
 #include "mount/caller/proc.h"
 #include "util/text.h"
 
@@ -12,6 +15,18 @@ bool program__passes_attributes_on(pid_t thread)
                                 "cp mv install rsync tar bsdtar cpio bsdcpio pax zip mksquashfs";
     struct proc_status status;
     return proc_status(thread, &status) && text_word_position(names, status.name) >= 0;
+}
+
+/* A thread that runs a script has the name of the script, and only the name tells BusyBox's programs apart. */
+bool program__is_shell(pid_t thread)
+{
+    static const char names[] = "sh ash bash dash ksh ksh93 mksh zsh fish csh tcsh";
+    char link[PROC_PATH_BYTES], program[PATH_MAX] = "";
+    struct proc_status status;
+    if (proc_status(thread, &status) && text_word_position(names, status.name) >= 0) return true;
+    if (readlink(proc_path(link, thread, "exe"), program, sizeof program - 1) <= 0) return false;
+    const char *slash = strrchr(program, '/');
+    return slash && text_word_position(names, slash + 1) >= 0;
 }
 
 static bool is_named(pid_t thread, const char *name)

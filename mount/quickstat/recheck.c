@@ -3,6 +3,7 @@
 
 #include "fs/access.h"
 #include "mount/caller/caller.h"
+#include "mount/caller/program.h"
 #include "mount/caller/thread.h"
 #include "mount/nested.h"
 #include "mount/quickstat/state.h"
@@ -185,6 +186,8 @@ bool mount__refuse_misled(fuse_req_t req, uint64_t id, enum directory_use use, c
     uint64_t dir = quickstat__dir_of(m, id);
     enum root_query needed;
     if (!told__concerns(told, dir, clock_now(m->clock)) && !told__has_old_permissions(told, sets)) return false;
+    /* A shell only tests attributes, and would take the error for an empty directory when it expands a pattern. */
+    if (use == USE_ENTRIES && program__is_shell(fuse_req_ctx(req)->pid)) return false;
     const struct told_caller caller = quickstat__caller_of(req, dir);
     int verdict = told__judge(told, caller, use, sets, &needed);
     if (verdict == 0) return false;

@@ -73,7 +73,8 @@ for directory in {point,bound,unknown}-own; do
     misled 1 "$CANCELED" "$directory" 'os.chmod(path, old.st_mode | 0o020)'
     misled 1 "$CANCELED" "$directory" 'os.chown(path, old.st_uid, old.st_gid)'
     misled 1 "$CANCELED" "$directory" 'os.setxattr(path, "user.mode", b"%o" % old.st_mode)'
-    misled 1 "$CANCELED" "$directory" 'os.listdir(path)'
+    misled 1 "$CANCELED" "$directory" 'os.scandir(path)' # BusyBox and Perl ignore an error of readdir(3).
+    misled 1 "$CANCELED" "$directory" 'os.listdir(os.open(path, os.O_RDONLY))'
     misled 1 "$CANCELED" "$directory" 'os.mkdir(f"{path}/alike", old.st_mode)'
     misled 0 "^2750$" "$directory" 'try: os.listdir(path)
 except OSError: print("%o" % (os.stat(path).st_mode & 0o7777)); os.listdir(path)'
@@ -86,6 +87,17 @@ for directory in {point,bound}-sudo; do
     misled 1 "$CANCELED" "$directory" 'os.execlp("setsid", "setsid", "-fw", "chmod", "%o" % (old.st_mode & 0o777), path)'
     misled 1 "$CANCELED" "$directory" 'os.chmod(f"{path}/file", old.st_mode)'
     misled 1 "$CANCELED" "$directory" 'os.execlp("chgrp", "chgrp", str(old.st_gid), f"{path}/file")'
+done
+cat >pattern <<'END'
+#!/bin/bash
+test -d "$1" && : >told.$$
+until [ -e returned ]; do sleep 0.1; done
+echo "$1"/*
+END
+chmod +x pattern
+for directory in {point,bound}-copied; do
+    gives 0 "^$directory/file$" ./pattern "$directory"
+    told=$((told + 1))
 done
 misled 0 "" same 'os.listdir(path); os.chmod(path, old.st_mode); os.utime(path)'
 misled 1 "$CANCELED" same 'os.utime(path, (old.st_atime, old.st_mtime))'
