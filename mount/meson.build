@@ -81,6 +81,7 @@ mount_sources = files(
   'quickstat/silence.c',
   'quickstat/stored.c',
   'quickstat/told.c',
+  'quickstat/told_saved.c',
   'quickstat/unchecked.c',
   'removed.c',
   'refusals.c',

@@ -72,6 +72,7 @@ static void take(struct mount *m, uint64_t dir, enum root_query query, const str
     const struct told_reply real = told__reply_of(query, attr, data);
     struct known_dir *known = quickstat__find_known(m, dir);
     told__prove(&m->quickstat->told, dir, real, clock_now(m->clock));
+    quickstat__save_told(m);
     if (!known) return;
     const struct told_reply old = told__reply_of(query, &known->attr, buf_slice(&known->data[query]));
     if (!(known->has & QUERY_BIT(query)) || old.digest != real.digest) quickstat__save_soon(m);

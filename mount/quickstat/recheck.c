@@ -150,6 +150,7 @@ bool mount__recheck_lookup(fuse_req_t req, uint64_t parent, const char *name)
     struct unchecked_thread *caller = quickstat__find_unchecked(req, parent);
     if (m->quickstat->replaying) return false;
     if (caller->first_told) told__withdraw(&m->quickstat->told, caller->dir, caller->first_told);
+    quickstat__save_told(m);
     caller->first_told = 0;
     struct request *r = begin(req, parent, X_OK);
     if (!r) return true;
@@ -192,6 +193,7 @@ bool mount__refuse_misled(fuse_req_t req, uint64_t id, enum directory_use use, c
     int verdict = told__judge(told, caller, use, sets, &needed);
     if (verdict == 0) return false;
     if (verdict < 0) {
+        quickstat__save_told(m);
         trace_warn(
             m->trace,
             "mount: process %d gets ECANCELED for inode %llu, because it may be using attributes that were out of "

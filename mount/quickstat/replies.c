@@ -139,6 +139,7 @@ static void note_told(struct request *r, struct unchecked_thread *t, enum root_q
 {
     const struct told_caller caller = quickstat__caller_of(r->req, dir_of(r));
     bool is_first = told__add(&r->m->quickstat->told, caller, told__reply_of(query, &r->attr, data));
+    quickstat__save_told(r->m);
     struct known_dir *known = quickstat__find_known(r->m, dir_of(r));
     if (known) quickstat__refresh_all(known);
     if (query == ROOT_ATTR && is_first) t->first_told = caller.process;
@@ -246,6 +247,7 @@ void mount__quickstat_init(struct mount *m, const char *file)
     q->bound.table_fd = -1;
     quickstat__get_known(m, 0);
     quickstat__stored_init(m, file);
+    quickstat__restore_told(m);
 }
 
 void mount__quickstat_stop(struct mount *m)

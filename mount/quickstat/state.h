@@ -57,6 +57,7 @@ struct quickstat {
     struct list unchecked;
     struct timer unchecked_poll;
     struct told told;
+    bool has_saved_told;
     bool replaying; /* a request that has passed mount__recheck() */
 };
 
@@ -95,6 +96,10 @@ void quickstat__stored_init(struct mount *m, const char *file);
 void quickstat__load(struct mount *m);
 void quickstat__save_soon(struct mount *m);
 void quickstat__stored_free(struct mount *m);
+
+/* told_saved.c. Save the records after each change. */
+void quickstat__save_told(struct mount *m);
+void quickstat__restore_told(struct mount *m);
 
 /* unchecked.c */
 struct unchecked_thread *quickstat__mark_unchecked(fuse_req_t req, uint64_t id);

@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 
 #define PERMISSIONS (FS_SET_MODE | FS_SET_UID | FS_SET_GID)
+#define MAGIC       UINT64_C(0x313030444c4f5451) /* "QTOLD001"; a new layout of the records needs another */
 
 struct record {
     struct told_caller caller;
@@ -16,6 +17,8 @@ struct record {
     bool process_refused, session_refused;
     bool stranger_refused, copy_refused; /* from another session, and to another inode */
 };
+
+_Static_assert(sizeof(struct record) == 120, "a new layout needs a new MAGIC");
 
 static struct record *first_of(const struct told *t) { return (struct record *)t->records.p; }
 
@@ -179,4 +182,23 @@ void told__correct(struct told *t, uint64_t dir, pid_t process)
 {
     struct record *r = find(t, dir, process);
     if (r && r->process_refused) drop(t, r);
+}
+
+void told__encode(const struct told *t, size_t max, struct buf *out)
+{
+    size_t room = (max - sizeof(uint64_t) - sizeof(uint32_t)) / sizeof(struct record);
+    size_t bytes = min_u64(count_of(t), room) * sizeof(struct record);
+    const struct slice newest = bytes ? slice_of(t->records.p + t->records.n - bytes, bytes) : slice_str("");
+    put_u64(out, hash64(MAGIC, newest.p, newest.n));
+    put_slice32(out, newest);
+}
+
+void told__decode(struct told *t, struct slice in)
+{
+    struct reader reader = reader_of(in);
+    uint64_t hash = get_u64(&reader);
+    const struct slice records = get_slice32(&reader);
+    check(count_of(t) == 0);
+    if (reader.bad || !records.n || records.n % sizeof(struct record)) return;
+    if (hash == hash64(MAGIC, records.p, records.n)) put_bytes(&t->records, records);
 }

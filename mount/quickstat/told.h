@@ -56,5 +56,9 @@ int told__judge(struct told *t, struct told_caller caller, enum directory_use us
                 enum root_query *needed);
 /* The process has fetched the real attributes. */
 void told__correct(struct told *t, uint64_t dir, pid_t process);
+/* Appends the newest records that fit in `max` bytes. */
+void told__encode(const struct told *t, size_t max, struct buf *out);
+/* `t` must be empty. Damaged input gives no records, and bytes after the encoding are ignored. */
+void told__decode(struct told *t, struct slice in);
 
 #endif

@@ -48,8 +48,9 @@ void mount__unchecked_clear(const struct request *r)
     struct unchecked_thread *t = quickstat__find_unchecked(r->req, r->call.op.ino);
     if (t) forget(t);
     uint64_t dir = quickstat__dir_of(r->m, r->call.op.ino);
-    if (told__concerns(told, dir, clock_now(r->m->clock)))
-        told__correct(told, dir, quickstat__caller_of(r->req, dir).process);
+    if (!told__concerns(told, dir, clock_now(r->m->clock))) return;
+    told__correct(told, dir, quickstat__caller_of(r->req, dir).process);
+    quickstat__save_told(r->m);
 }
 
 int quickstat__take_refusal(fuse_req_t req, uint64_t id)

@@ -103,6 +103,10 @@ misled 0 "" same 'os.listdir(path); os.chmod(path, old.st_mode); os.utime(path)'
 misled 1 "$CANCELED" same 'os.utime(path, (old.st_atime, old.st_mtime))'
 until_ok 30 all_are_told
 
+say "a crash of the mount does not end these refusals"
+kill -9 "$(<point-sudo.pid)"
+until_ok 20 grep "took over" point-sudo.log
+
 say "the directories are closed before the mounts reach the cluster again"
 cat {whole,same,point-*,unknown-*}.pid | xargs kill -STOP
 up --nodes 1

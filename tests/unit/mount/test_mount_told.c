@@ -166,6 +166,25 @@ static void test_records_are_limited(void **state)
     assert_int_equal(judge((struct told_caller){DIR, 2, 2}, USE_ENTRIES), 1);
 }
 
+static void test_a_successor_gets_the_newest_records(void **state)
+{
+    enum { ROOM_FOR_ONE = 200 };
+    struct buf saved = {0};
+    mislead(stranger);
+    mislead(reader);
+    told__encode(&told, ROOM_FOR_ONE, &saved);
+    assert_true(saved.n <= ROOM_FOR_ONE);
+    forget_all(state);
+    told__decode(&told, buf_slice(&saved));
+    assert_int_equal(judge(stranger, USE_ENTRIES), 0);
+    assert_int_equal(judge(reader, USE_ENTRIES), -ECANCELED);
+    forget_all(state);
+    saved.p[saved.n - 1] ^= 1;
+    told__decode(&told, buf_slice(&saved));
+    assert_false(told__concerns(&told, DIR, 0));
+    buf_free(&saved);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -179,6 +198,7 @@ int main(void)
         cmocka_unit_test_teardown(test_an_untrue_owner_is_not_copied_to_another_file, forget_all),
         cmocka_unit_test_teardown(test_passing_through_misleads_nobody, forget_all),
         cmocka_unit_test_teardown(test_records_are_limited, forget_all),
+        cmocka_unit_test_teardown(test_a_successor_gets_the_newest_records, forget_all),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
