@@ -31,7 +31,6 @@ struct dir {
     struct kv_call up;            /* asks for the parent */
     bool asking_up, busy;         /* busy: a page is under way */
     bool lists_snapshots;         /* see export.h */
-    bool is_for_listing;          /* opened with O_DIRECTORY, which df(1) does not use */
     unsigned refs;                /* the handle, and the requests */
     struct list waiters;          /* requests */
     struct dir_stream stream;
@@ -256,11 +255,8 @@ static void accept_unchecked(struct mount *m, uint64_t id)
 
 static void read_dir(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, const struct fuse_file_info *fi, bool plus)
 {
-    const struct mount *m = fuse_req_userdata(req);
-    const struct dir *d = mount__slot_object(&m->ledger, fi->fh);
-    if (!d->is_for_listing && mount__refuse_misled(req, ino, USE_ENTRIES, NULL)) return;
     if (mount__slot_of(req, fi)->unchecked) {
-        if (mount__recheck(req, ino, R_OK)) return;
+        if (mount__refuse_misled(req, ino, USE_ENTRIES, NULL) || mount__recheck(req, ino, R_OK)) return;
         accept_unchecked(fuse_req_userdata(req), fi->fh);
     }
     struct request *r = mount__begin(req, KV_READDIR, ino, finish_page);
@@ -309,13 +305,13 @@ struct dir *mount__dir_restore(struct mount *m, uint64_t id)
  * here, because many programs take an error of readdir(3) for the end of the directory. */
 void mount__op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
-    bool unchecked = mount__caller_is_unchecked(req, ino), is_for_listing = fi->flags & O_DIRECTORY;
-    if (is_for_listing && mount__refuse_misled(req, ino, USE_ENTRIES, NULL)) return;
+    bool unchecked = mount__caller_is_unchecked(req, ino);
+    bool may_only_examine = unchecked && !(fi->flags & O_DIRECTORY); /* as df(1) does, which must not wait */
+    if (!may_only_examine && mount__refuse_misled(req, ino, USE_ENTRIES, NULL)) return;
     if (!unchecked && mount__refuse_access(req, ino, R_OK)) return;
     struct mount *m = fuse_req_userdata(req);
     struct dir *d = dir_new(m, ino);
     struct fuse_file_info out = *fi;
-    d->is_for_listing = is_for_listing;
     d->lists_snapshots = mount__export_seeks_snapshots(req, ino);
     out.fh = d->id = mount__slot_new(&m->ledger, (struct slot){.kind = SLOT_DIRECTORY, .target = ino}, d);
     mount__slot(&m->ledger, d->id)->unchecked = unchecked;

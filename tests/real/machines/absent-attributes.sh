@@ -18,6 +18,7 @@ misled() {
     gives "$1" "$2" /usr/bin/python3 -c 'import os, shutil, sys, time
 path = sys.argv[1]
 old = os.stat(path)
+if "descriptor" in sys.argv[2]: descriptor = os.open(path, os.O_RDONLY)
 open(f"told.{os.getpid()}", "w").close()
 while not os.path.exists("returned"): time.sleep(0.1)
 exec(sys.argv[2])' "$3" "$4"
@@ -74,7 +75,7 @@ for directory in {point,bound,unknown}-own; do
     misled 1 "$CANCELED" "$directory" 'os.chown(path, old.st_uid, old.st_gid)'
     misled 1 "$CANCELED" "$directory" 'os.setxattr(path, "user.mode", b"%o" % old.st_mode)'
     misled 1 "$CANCELED" "$directory" 'os.scandir(path)' # BusyBox and Perl ignore an error of readdir(3).
-    misled 1 "$CANCELED" "$directory" 'os.listdir(os.open(path, os.O_RDONLY))'
+    misled 1 "$CANCELED" "$directory" 'os.listdir(descriptor)'
     misled 1 "$CANCELED" "$directory" 'os.mkdir(f"{path}/alike", old.st_mode)'
     misled 0 "^2750$" "$directory" 'try: os.listdir(path)
 except OSError: print("%o" % (os.stat(path).st_mode & 0o7777)); os.listdir(path)'
