@@ -360,7 +360,8 @@ static void note_life(struct peer *p)
 {
     bool joins = p->beats && !p->owes_site && !p->takes_tasks;
     p->takes_tasks |= joins;
-    mr__coord_step(p->c, (struct sched_event){.kind = joins ? SCHED_JOINED : SCHED_HEARD, .worker = p->id, .site = p->site});
+    mr__coord_step(p->c,
+                   (struct sched_event){.kind = joins ? SCHED_JOINED : SCHED_HEARD, .worker = p->id, .site = p->site});
 }
 
 static void take_reader(struct peer *p, uint64_t cluster, uint64_t member)

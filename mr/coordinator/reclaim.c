@@ -91,8 +91,7 @@ static char *changed_input_of_job(const char *path)
     int64_t began_ns = mr__job_began(path);
     if (began_ns != INT64_MAX && mr__jobfile_read(path, &f) && !has_all_parts(path, &f.job)) {
         for (size_t i = 0; i < f.plan.files_n && !changed; i++)
-            if (mr__input_has_changed(&f.plan.files[i], began_ns))
-                changed = str_printf("%s", f.plan.files[i].path);
+            if (mr__input_has_changed(&f.plan.files[i], began_ns)) changed = str_printf("%s", f.plan.files[i].path);
     }
     mr__jobfile_free(&f);
     return changed;

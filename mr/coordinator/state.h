@@ -25,7 +25,7 @@ struct peer {
     struct conn *conn;
     bool joined, beats; /* beats: it has said what it has */
     bool takes_tasks;
-    uint32_t id;        /* while joined, for the scheduler; never used again */
+    uint32_t id; /* while joined, for the scheduler; never used again */
     pid_t pid;
     char *host, *addr;
     char *name;              /* of its machine, for messages */
@@ -34,7 +34,7 @@ struct peer {
     bool dismissed;          /* nothing more is read from it */
     struct home *own;
     sched_sites site;
-    bool owes_site; /* It has yet to reply to MR_LOCATE. */
+    bool owes_site;        /* It has yet to reply to MR_LOCATE. */
     struct timer stranger; /* until it has joined */
     bool claims;           /* to be done with a reduce task; the last one: */
     uint32_t claimed_no, claimed_attempt;

@@ -48,7 +48,10 @@ void mr__source_seek(struct source *s, uint64_t offset);
 int mr__source_read(struct source *s, size_t want, struct buf *out, struct buf *why);
 
 /* Returns the bytes of the file from which the delivered part of the stream was made. */
-static inline uint64_t mr__source_consumed(const struct source *s) { return s->offset - (s->packed.bytes.n - s->packed.used); }
+static inline uint64_t mr__source_consumed(const struct source *s)
+{
+    return s->offset - (s->packed.bytes.n - s->packed.used);
+}
 
 /* Returns the likely length of a new source's stream, or 0 on an error. It reads about `least` bytes of the stream, and
  * then up to `most` within the first quarter of the file. */

@@ -623,7 +623,8 @@ static struct locality where_is(uint64_t ino, uint64_t off, uint64_t len)
     struct kv__result result = {0};
     struct locality locality;
     locality_name(name, off, len);
-    kv__query(leader()->store, &(struct kv_op){.code = KV_GETXATTR, .ino = ino, .name = slice_str(name)}, NULL, &result);
+    kv__query(leader()->store, &(struct kv_op){.code = KV_GETXATTR, .ino = ino, .name = slice_str(name)}, NULL,
+              &result);
     assert_int_equal(result.reply.status, 0);
     assert_true(locality_decode(result.reply.data, &locality));
     kv__result_free(&result);

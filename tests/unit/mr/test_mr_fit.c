@@ -20,8 +20,8 @@ static struct input_file write_gzip(struct slice text)
 }
 
 /* Appends each record with its offset and the header. Returns the bytes of the file that the split has counted. */
-static uint64_t read_split(const struct input_file *file, struct split s, const struct format *f, struct split_file *kept,
-                           struct buf *out)
+static uint64_t read_split(const struct input_file *file, struct split s, const struct format *f,
+                           struct split_file *kept, struct buf *out)
 {
     struct split_reader *r;
     struct buf why = {0};
@@ -212,10 +212,11 @@ static void any_files_keep_the_workers_busy(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(shares_have_each_record_once_whatever_the_estimate),
-        cmocka_unit_test(a_worker_continues_its_stream_only_forward),
-        cmocka_unit_test(reaching_a_share_is_progress), cmocka_unit_test(the_largest_task_starts_first),
-        cmocka_unit_test(only_long_idleness_is_notable), cmocka_unit_test(any_files_keep_the_workers_busy)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(shares_have_each_record_once_whatever_the_estimate),
+                                       cmocka_unit_test(a_worker_continues_its_stream_only_forward),
+                                       cmocka_unit_test(reaching_a_share_is_progress),
+                                       cmocka_unit_test(the_largest_task_starts_first),
+                                       cmocka_unit_test(only_long_idleness_is_notable),
+                                       cmocka_unit_test(any_files_keep_the_workers_busy)};
     return cmocka_run_group_tests(tests, test_begin, test_end);
 }
