@@ -112,9 +112,9 @@ Unmount with *umount*(8), or as an ordinary user with *fusermount3 -u*. During a
 
 	Programs that change or copy attributes, such as *chmod*, *chown*, *setfacl*, *cp*, *rsync* and *tar*, wait for the
 	real ones. If any other program has received permissions that prove to be out of date, it gets ECANCELED when it
-	changes the directory or, unless it is a shell, lists it. So does the next change of the directory's attributes in the same session, and the
-	first attempt to set the old mode, owner or group on the directory from another session, or on another file from that
-	session. Repeat the command. The mount cannot stop a copy to another filesystem.
+	changes or lists the directory, unless it is a shell. So does the next change of the directory's attributes in the
+	same session, and the first attempt to set the old mode, owner or group on the directory from another session, or on
+	another file from that session. Repeat the command. The mount cannot stop a copy to another filesystem.
 
 	Calls that use the files still wait, and are checked against the real permissions when the cluster is back. A
 	user whom the last known permissions exclude can get EACCES at once.
