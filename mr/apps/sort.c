@@ -15,6 +15,7 @@
 #include "mr/apps/apps.h"
 #include "mr/apps/flags.h"
 #include "mr/job/programs/context.h"
+#include "mr/job/warning.h"
 #include "mr/tables/rows.h"
 
 struct sorting {
@@ -41,6 +42,20 @@ static bool number_of(struct mr_ctx *c, const char *name, unsigned long *out)
     return false;
 }
 
+/* Every row has the selected fields, so a key beyond them is a mistake, even where a missing field is empty. */
+static void check_selected_keys(struct sorting *s)
+{
+    const struct format *f = s->format;
+    size_t selected = mr__fields_count(MR_COMMAS, slice_str(f->table.columns)), last = s->field;
+    for (uint32_t i = 0; i < f->order.keys_n; i++) last = max_u64(last, f->order.keys[i].from.field);
+    if (last <= selected) return;
+    s->collator.warned_field = true;
+    mr__warn(s->collator.warnings,
+             "cannot sort by field %zu, because --columns selects only %zu; give the position that the field has in "
+             "--columns",
+             last, selected);
+}
+
 static int sort_begin(struct mr_ctx *c)
 {
     struct sorting *s = calloc(1, sizeof *s);
@@ -58,6 +73,7 @@ static int sort_begin(struct mr_ctx *c)
     s->collator.dialect = s->format->extended ? mr__input_dialect(s->format) : MR_TABS;
     s->collator.warnings = task->counters ? &task->counters->warnings : NULL;
     s->collator.warned_field = mr__pads_rows(s->format);
+    if (s->format->table.columns && s->collator.warnings) check_selected_keys(s);
     s->whole = !s->format->order.keys_n && !s->field && !s->bytes && !s->numeric && !s->reverse;
     s->head = s->bytes && !s->field && !s->numeric && !s->reverse;
     return 0;

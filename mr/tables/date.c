@@ -227,8 +227,8 @@ bool mr__log_time_parse(struct slice cell, const struct slice *rest, struct mr_l
         ok = parse_iso(s, is_closed, following, out);
     else if (is_long && s.p[2] == '/')
         ok = parse_apache(s, is_closed, following, out);
-    else if (ok)
-        ok = !is_open && parse_seconds(slice_of(s.p, length), out);
+    else if (ok) /* With only its closing bracket, +0200] is the zone of a time. */
+        ok = is_closed == (cell.p[0] == '[') && parse_seconds(slice_of(s.p, length), out);
     return ok && out->minutes >= (days_before(0, 1) + 1) * DAY_MINUTES &&
            out->minutes < (days_before(10000, 1) + 1) * DAY_MINUTES;
 }

@@ -376,6 +376,15 @@ void mr__rows_advise(struct mr_rows *r, const struct mr_column *column, struct s
     }
 }
 
+bool mr__rows_advise_period(struct mr_rows *r, const struct mr_column *column, struct slice cell)
+{
+    if (mr__find(cell, '/') == cell.n || !mr__log_time_parse(cell, NULL, &(struct mr_log_time){0})) return false;
+    buf_printf(&r->problem,
+               "; only a period reads such a time, so use --by minute:%s, and compare its result in a job after --then",
+               mr__rows_column_name(r, column->evidence.column).text);
+    return true;
+}
+
 static inline struct slice written_cell(struct mr_rows *r, struct mr_line line, const struct mr_column *column)
 {
     const size_t *start = &line.starts[column->evidence.column - 1];
@@ -492,6 +501,7 @@ static void explain_test(struct mr_rows *r, struct mr_line line, size_t index)
     struct slice cell = mr__rows_cell(r, line, column);
     buf_printf(&r->problem, "--where cannot compare '%s' with the %s %s", text_show(cell).text,
                c->test == MR_TEST_DATE ? "date" : "number", text_show(c->value).text);
+    if (c->test == MR_TEST_DATE && mr__rows_advise_period(r, column, cell)) return;
     mr__rows_advise(r, column, cell, &r->problem);
 }
 

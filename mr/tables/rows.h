@@ -127,6 +127,8 @@ bool mr__rows_number(struct mr_rows *r, struct mr_column *column, struct slice *
 bool mr__rows_period(struct mr_rows *r, enum mr_period period, struct slice cell, struct slice rest, struct buf *out);
 /* Appends the remedy for a cell that has remained something other than a number or time. */
 void mr__rows_advise(struct mr_rows *r, const struct mr_column *column, struct slice cell, struct buf *out);
+/* Adds advice to `problem` and returns true if a cell that should be a date is a time of an access log. */
+bool mr__rows_advise_period(struct mr_rows *r, const struct mr_column *column, struct slice cell);
 
 /* Returns true if mr__rows_number() would do nothing, provided that the cell has only digits, a point and a minus. */
 static inline bool mr__column_is_settled(const struct mr_column *column, struct slice cell)

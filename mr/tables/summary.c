@@ -93,7 +93,7 @@ static bool read_value(struct summary *s, uint32_t value, struct slice cell, str
     buf_printf(&rows->problem, "'%s' in column %s is not a number such as 12, -0.5 or 1e6%s", text_show(cell).text,
                mr__rows_column_name(rows, column->evidence.column).text,
                demand == MR_NUMBER ? "" : ", or a date such as 2024-05-31");
-    advise(rows, column, cell);
+    if (demand == MR_NUMBER || !mr__rows_advise_period(rows, column, cell)) advise(rows, column, cell);
     return false;
 }
 

@@ -112,6 +112,7 @@ struct mapping {
     const struct split_reader *in;
     const struct format *file; /* the job's format with the separator of this file */
     bool may_be_broken;        /* a quote in the current chunk */
+    bool warned_of_gap;
     struct buf converted;
     struct rewriting *rewriting;    /* NULL: each record is a row as it stands */
     const struct mr_record *record; /* the current one; NULL if the application has no single record */
@@ -304,6 +305,19 @@ static bool ignores_row(const struct mapping *m, struct slice text)
     return m->selection && text_trim(text).n == 0 && mr__fields_count(rows->dialect, text) < m->selection->highest;
 }
 
+/* Blanks cannot mark an empty field, so their next reader would take the following field for it. */
+static void warn_of_gap(struct mapping *m, struct slice row)
+{
+    const struct program_context *c = m->x.c;
+    if (m->warned_of_gap || m->totals || !mr__divides_at_blanks(m->file) || mr__writes_csv(m->file)) return;
+    if ((c->skip && c->skip->trial) || mr__blanks_find_run(m->x.rows->dialect, row, UINT32_MAX) == row.n) return;
+    m->warned_of_gap = true;
+    mr__warn(&c->counters->warnings,
+             "--missing empties fields of %s, so a reader that divides the result at blanks finds the later fields in "
+             "the wrong columns; use --output-format csv",
+             c->path);
+}
+
 /* --missing leaves out the columns that are not selected, unless the fields can no longer be told apart by then. */
 static bool select_cells(struct mapping *m, const struct mr_record *r, struct slice *text)
 {
@@ -325,8 +339,11 @@ static bool select_cells(struct mapping *m, const struct mr_record *r, struct sl
         free(problem);
         return false;
     }
-    if (m->file->table.query && !unquotes && (m->selection || !mr__summarizes(m->file)))
+    if (m->file->table.query && !unquotes && (m->selection || !mr__summarizes(m->file))) {
+        size_t length = text->n;
         *text = mr__rows_empty_missing(m->x.rows, *text, m->selection);
+        if (text->n < length) warn_of_gap(m, *text);
+    }
     return true;
 }
 

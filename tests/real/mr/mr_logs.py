@@ -192,7 +192,8 @@ class Periods(JobCase):
                          b"s\tmonth_t\tcount\na\t2024-06\t2\na\t\t1\n")
 
     def test_a_cell_that_is_no_time_is_bad(self):
-        for cell in "1717143300000", "2024-02-30", "[31/Mai/2024:08:15:00", "[31/May/2024:08:15:00 +2", "1e99", ".":
+        for cell in ("1717143300000", "2024-02-30", "[31/Mai/2024:08:15:00", "[31/May/2024:08:15:00 +2", "1e99", ".",
+                     "+0200]", "-0700]"):
             write("in", f"0\n{cell}\n")
             self.refused("line 2: .* is not a time", BLANKS, "--by=day:1")
 
