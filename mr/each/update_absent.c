@@ -35,6 +35,7 @@ struct inquiry {
     size_t groups_n;
     struct buf absent;     /* their names, each with a NUL */
     struct slice adopted;  /* the results that remain of a plain job */
+    bool has_adopted_file; /* The output still has one of them that is not a directory. */
     struct omap *gone;     /* the names of its inputs that have been deleted */
     struct omap *occupied; /* naming.h: the directories that hold a file of the input; NULL until it is needed */
 };
@@ -255,22 +256,24 @@ static struct verdict judge(struct inquiry *q, const struct mr_manifest_entry *e
     return v;
 }
 
-/* Returns true if the entry had files, and the output has none of them. */
-static bool has_lost_results(const struct run *r, struct slice results)
+enum files { NO_FILES, FILES_LOST, FILES_PRESENT };
+
+/* Tells whether the results include files, and whether the output still has any of them. */
+static enum files find_files(const struct run *r, struct slice results)
 {
-    bool lost = false;
+    enum files found = NO_FILES;
     for (struct mr_made made; mr__made_next(&results, &made);) {
         if (made.is_directory) continue;
-        if (mr__jobdir_inode(r->update->output, made.name) || errno != ENOENT) return false;
-        lost = true;
+        if (mr__jobdir_inode(r->update->output, made.name) || errno != ENOENT) return FILES_PRESENT;
+        found = FILES_LOST;
     }
-    return lost;
+    return found;
 }
 
 static void keep(struct inquiry *q, const struct mr_manifest_entry *e, const struct verdict *v)
 {
     struct plan *p = &q->run->plan;
-    if (has_lost_results(q->run, e->results) || (e->recipe == MR_PLAIN_RECIPE && !q->adopted.n))
+    if (find_files(q->run, e->results) == FILES_LOST || (e->recipe == MR_PLAIN_RECIPE && !q->has_adopted_file))
         mr__manifest_put(q->records, &(struct mr_manifest_entry){.input = e->input});
     else if (v->kind == FOREIGN || v->kind == LEFT_BEHIND)
         p->update.foreign_n++;
@@ -426,6 +429,7 @@ int mr__update_judge_absent(struct run *r, const struct omap *selected, struct m
                         .gone = omap_new()};
     struct mr_manifest_entry e, plain = {0};
     if (mr__manifest_find(r->update->manifest, "", &plain)) q.adopted = plain.results;
+    q.has_adopted_file = find_files(r, q.adopted) == FILES_PRESENT;
     r->plan.update.deletions_left = r->settings->max_delete;
     for (size_t cursor = 0; mr__manifest_next(r->update->manifest, &cursor, &e);)
         if (*e.input) look_for(&q, &e);

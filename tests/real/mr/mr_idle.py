@@ -450,6 +450,69 @@ class Each(Case):
         os.rename(manifest, manifest + ".damaged")
         self.assertEqual(self.each(*self.UPDATE, *self.COPY), {"a": "22"})
 
+    def test_a_manifest_of_a_later_release(self):
+        """This release stands in for the later one, once the manifest has its version again."""
+        manifest = Path("out/.mr-update/manifest")
+        self.each(*self.UPDATE, *self.COPY)
+        readable = manifest.read_bytes()
+        later = re.sub(rb"\d+\n", b"99\n", readable, count=1)
+        manifest.write_bytes(later)
+        write("in/b", "2")
+        self.assertEqual(self.each(*self.UPDATE, *self.COPY, advice="run the update with that release", status=1),
+                         {"a": "1"})
+        self.assertEqual(manifest.read_bytes(), later)
+        manifest.write_bytes(readable)
+        self.assertEqual(self.each(*self.UPDATE, *self.COPY), {"a": "1", "b": "2"})
+
+    def test_a_name_that_leaves_the_input(self):
+        write("other/b", "2")
+        self.each("--input=i*/../other/b", *self.COPY, advice="without .., or give its directory to --input", status=1)
+        for source in "other/b", "in/../other":
+            self.assertEqual(self.each(f"--input={source}", "--replace", *self.COPY), {"b": "2"})
+
+    def test_a_namesake_in_another_input(self):
+        write("other/a", "22")
+        self.each(*self.UPDATE, *self.COPY)
+        self.each("--update", "--input=other", *self.COPY, advice="to keep both, give each its own --output")
+        self.mr("each", "--update", "--input=other", "--output=second", "--local", *self.COPY)
+        self.mr("each", *self.UPDATE, "--output=out", "--local", *self.COPY)
+        self.assertEqual([Path(name).read_text() for name in ("out/a", "second/a")], ["1", "22"])
+        self.assertEqual(self.each(*self.UPDATE, *self.COPY), {"a": "1"})
+
+    def test_a_result_that_is_a_file_of_the_job(self):
+        stem = "--", "cp", "{}", "{out.}"
+        write("in/_counters.txt", "2")
+        self.each(*self.UPDATE, *stem, advice="is a file of the job itself; --exclude the input", status=1)
+        self.assertEqual(self.each(*self.UPDATE, "--exclude=_counters.txt", *stem), {"a": "1"})
+
+    def test_a_result_that_another_input_has(self):
+        stem = "--", "cp", "{}", "{out.}"
+        self.each(*self.UPDATE, *stem)
+        write("in/a.x", "22")
+        self.each(*self.UPDATE, *stem, advice="is also a result of a; rename one of them", status=1)
+        os.rename("in/a.x", "in/b.x")
+        self.assertEqual(self.each(*self.UPDATE, *stem, advice="unfinished-"), {"a": "1", "b": "22"})
+
+    def test_a_result_that_a_deleted_input_had(self):
+        stem = "--", "cp", "{}", "{out.}"
+        self.each(*self.UPDATE, *stem)
+        os.remove("in/a")
+        write("in/a.x", "22")
+        write("out/a", "edited")
+        self.each(*self.UPDATE, *stem, advice="is a result of the deleted input a; move it away", status=1)
+        os.rename("out/a", "kept")
+        self.assertEqual(self.each(*self.UPDATE, *stem), {"a": "22"})
+        self.assertEqual(Path("kept").read_text(), "edited")
+
+    def test_a_result_whose_disk_was_not_recorded(self):
+        write("in/disk/b", "2")
+        self.each("--input=in", *self.COPY)
+        os.remove("in/disk/b")
+        update = *self.UPDATE, "--delete", *self.COPY
+        self.assertIn("disk/b", self.each(*update, advice="if it was deleted, move them out of the output"))
+        os.rename("out/disk/b", "kept")
+        self.assertEqual(self.each(*update), {"a": "1"})
+
     def test_the_limit_on_deletions(self):
         write("in/gone", "2")
         self.each(*self.UPDATE, *self.COPY)
