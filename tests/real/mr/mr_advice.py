@@ -143,9 +143,9 @@ FOLLOWED = []
 # A new piece of advice in these files fails the test until it is followed here.
 SOURCES = ("mr/*.c", "mr/apps/*.c", "mr/input/*.c", "mr/job/*.c", "mr/shuffle/*.c", "mr/tables/*.c", "mr/task/map.c",
            "mr/task/part.c", "mr/job/plan/split.c", "mr/job/state/handoff.c", "cli/mr/mr.c", "cli/mr/mr_options.c")
-# These need the job of an earlier release, used-up ports, a volume, a row of a million fields or damaged map output.
+# old_jobs.py, mr_workers.py and mr_complete.py follow the first three. The last needs damaged map output.
 UNREACHED = ("an earlier release started", "ports needs a free port", "is a volume or a mount point",
-             "is too long for a join", "map task is damaged")
+             "map task is damaged")
 
 
 def write_input(data):
@@ -412,6 +412,12 @@ class Advice(JobCase):
         job.communicate(timeout=scaled(60))
         published = '"state": "done"' in self.mr("status", "out", "--json")
         self.assertEqual(parts().decode(), PAIRS if published else SORTED)
+
+    def test_a_table_without_line_ends(self):
+        table = "k\tv;b\t3;" + "a\t1;" * 300000
+        write_input({"in": table, "other": "k\tw\nb\t2\n"})
+        self.follow("--app join --with other --on k --header", "check the file's line ends",
+                    (table.replace(";", "\n"), "+"), "b\t3\t2\n")
 
     def test_too_many_counters(self):
         write("in", "1\n2\n")

@@ -73,6 +73,10 @@ class Replace(JobCase):
         os.rename("team", moved)
         self.job(*CAT, warning="out-0 is a volume or a mount point, so it was not removed")
         self.assertEqual(Path(moved, "notes").read_text(), "precious")
+        os.rename(moved, "team")
+        self.job(*CAT)
+        self.assertFalse(os.path.exists(os.path.dirname(moved)))
+        self.assertEqual(Path("team/notes").read_text(), "precious")
 
     def test_access_is_kept(self):
         for job in CAT, (*CAT, "--then", *CAT):

@@ -79,6 +79,12 @@ class OldJobs(JobCase):
         self.assertEqual(parts("ranked").decode().replace(name, "").split(),
                          ["Bonn,-4", "Rome,", "Riga,", "Graz,0.5", "Oslo,1.5", "Nice,2e1", "Bern,6e-05", "Kiel,7",
                           "Bern,8", "Oslo,9", *(f"{n},30" for n in "12345")])
+        self.assertIn("run the job again", self.said)
+        self.mr("run", "--input=prices.csv", "--missing=NA", "--input-format=csv", "--header", "--reducers=2",
+                "--local", "--app=sort", "--sort-key=price:n", "--output=ranked", "--replace")
+        self.assertNotIn("warning", self.said)
+        self.assertEqual([row.split(",")[1] for row in parts("ranked").decode().split()],
+                         ["-4", "6e-05", "0.5", "1.5", "7", "8", "9", "2e1", *["30"] * 5, "", ""])
 
     def test_jobs_of_release_0_10_0(self):
         """The results are those of 0.10.0 itself, except that it sorted JSON numbers as text."""
