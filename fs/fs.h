@@ -111,6 +111,8 @@ struct fs {
     /* References to log payload change: `len` bytes at loc come to life (+1) or die (-1). May be NULL. */
     void (*on_live)(void *arg, struct fs_loc loc, uint32_t len, int sign);
     void *on_live_arg;
+    /* Returns whether each live range of this log entry dies only as a whole (fs/data/payload.h). May be NULL. */
+    bool (*is_striped)(const struct omap *map, uint64_t index);
     /* Called when a change may have fragmented a file. May be NULL. */
     void (*on_fragment)(void *arg, uint64_t ino);
     void *on_fragment_arg;

@@ -1,7 +1,9 @@
 /* band.h - a band: a range of committed log indexes whose file data is kept by some members only.
  *
  * The state machine stores the bands (kv/store/space/bands.h), and each node acts on them (raft/data/holding.h). Data
- * outside any band, and in a band that has never settled, is kept by every member. */
+ * outside any band, and in a band that has never settled, is kept by every member.
+ *
+ * The holders of a *coded* band each keep one column of every live range (stripe.h) instead of a copy. */
 #ifndef QFS_RAFT_BAND_H
 #define QFS_RAFT_BAND_H
 
@@ -13,6 +15,15 @@ struct band_members {
     uint64_t ids[RAFT_PEERS_MAX];
 };
 
+#define BAND_K_MIN 2u
+#define BAND_K_MAX 4u
+
+/* How a set of members divides a band. */
+struct band_code {
+    uint8_t k;                       /* the number of data columns; 0: each member has a whole copy */
+    uint8_t columns[RAFT_PEERS_MAX]; /* of the members, in their order; they all differ, unless k is 0 */
+};
+
 struct band {
     uint64_t first, last;
     uint64_t generation;           /* the index of the latest assignment */
@@ -22,6 +33,11 @@ struct band {
     struct band_members excused;   /* those of them that lack ranges of which they found no copy */
     struct band_members keepers;   /* the holders of `settled_generation` */
     struct band_members lacking;   /* the keepers that have reported a loss of data since they last confirmed */
+
+    struct band_code code, kept_code; /* of the holders and of the keepers */
+    uint8_t former_k; /* of the last code that the keepers have left, whose columns may still exist; 0: none */
+    bool striped;     /* It has been assigned a code at some time, so each of its live ranges dies only as a whole. */
+    uint64_t born_s;  /* when its newest part was cut, in seconds since 1970; 0 before LEVEL_0_11 */
 };
 
 enum band_holding { BAND_LACKING, BAND_COMPLETE, BAND_EXCUSED };
@@ -46,8 +62,22 @@ bool band_same(const struct band_members *a, const struct band_members *b);
 static inline bool band_settled(const struct band *b) { return b->confirmed.n == b->holders.n; }
 /* Returns the holder's latest claim that the band records. */
 enum band_holding band_holding_of(const struct band *b, uint64_t id);
-/* Returns the members that are known to have a whole copy. Before a band has settled, a majority has one as well. */
+/* Returns whether the band is changing its code. The new columns or copies count only once it has settled. */
+static inline bool band_recodes(const struct band *b) { return b->code.k != b->kept_code.k; }
+/* Returns the column of a member of the set, which is the band's holders or keepers. */
+unsigned band_column_in(const struct band_members *set, const struct band_code *code, uint64_t id);
+/* Returns the column of the keepers' code that the member has or is fetching, or -1. */
+int band_kept_column(const struct band *b, uint64_t id);
+/* Returns the members that are known to have a whole copy, or their whole column of the keepers' code. Before a band
+ * has settled, a majority has a copy as well. */
 struct band_members band_copies(const struct band *b);
+/* Returns the number of copies that survive as many losses as so many different columns do. */
+static inline unsigned band_equivalent(unsigned k, unsigned columns)
+{
+    return !k ? columns : columns < k ? 0 : columns - k + 1;
+}
+/* Returns the equivalent copies that these members are known to have. If it is 0, they cannot serve the band. */
+unsigned band_copies_among(const struct band *b, const struct band_members *members);
 /* Returns whether the member is a holder or a keeper. */
 bool band_involves(const struct band *b, uint64_t id);
 /* Returns whether such a claim by the member differs from what the band records. */
@@ -58,6 +88,8 @@ bool band_wanted_by(const struct band *b, uint64_t id);
 bool band_owed_by(const struct band *b, uint64_t id);
 /* Returns whether the member's copy is no longer needed. While a holder is excused, any copy may be the last. */
 bool band_surplus_on(const struct band *b, uint64_t id);
+/* Returns whether the member is a holder that no longer needs what it may have kept from earlier codes. */
+bool band_trims_on(const struct band *b, uint64_t id);
 
 void band_claim_encode(const struct band_claim *claim, struct buf *out);
 /* Returns false at the end of the input, or if it is malformed. */

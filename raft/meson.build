@@ -38,6 +38,7 @@ raft_sources = files(
   'data/repair.c',
   'data/repair_tally.c',
   'data/scrub.c',
+  'data/stripe.c',
   'data/surplus.c',
   'links/backlog.c',
   'links/channel.c',
@@ -112,5 +113,5 @@ raft_sources = files(
   'node/retained.c',
   'node/thrift.c',
 )
-raft_lib = static_library('qfs_raft', raft_sources, include_directories: root, dependencies: [base_dep])
+raft_lib = static_library('qfs_raft', raft_sources, include_directories: root, dependencies: [base_dep, isal])
 raft_dep = declare_dependency(link_with: raft_lib, include_directories: root, dependencies: [base_dep])

@@ -147,6 +147,7 @@ static void emit_changed(struct adjust *a, uint64_t lo, uint64_t hi, uint64_t re
     uint64_t now = refs + (uint64_t)a->step;
     struct fs_loc loc = {.index = a->index, .off = (uint32_t)lo};
     if (now == 0 && a->pinnable && fs__keep_if_pinned(a->fs, loc, (uint32_t)(hi - lo))) now = 1;
+    if (now == 0 && a->fs->is_striped && a->fs->is_striped(a->fs->map, a->index)) now = REFERENCE_STRIPE;
     a->retained += (fs__is_retained(now) - fs__is_retained(refs)) * (int64_t)(hi - lo);
     if ((refs == 0 || now == 0) && a->fs->on_live)
         a->fs->on_live(a->fs->on_live_arg, loc, (uint32_t)(hi - lo), a->step > 0 ? 1 : -1);
@@ -185,6 +186,20 @@ static void store(struct omap *map, uint64_t index, const struct runs *was, cons
     }
 }
 
+/* Equal neighbours are joined, so a run without any is all that is left of its range. */
+static void release_if_alone(struct fs *fs, uint64_t index, const struct run *x)
+{
+    const struct fs_loc loc = {.index = index, .off = (uint32_t)x->lo};
+    struct runs around;
+    struct key k;
+    runs_init(&around);
+    if (runs_load(fs->map, index, x->lo, x->hi, &around) == 0 && around.n == 1) {
+        omap_del(fs->map, fs__key_payload(&k, index, loc.off));
+        if (fs->on_live) fs->on_live(fs->on_live_arg, loc, (uint32_t)(x->hi - x->lo), -1);
+    }
+    runs_free(&around);
+}
+
 static void adjust(struct fs *fs, struct fs_loc loc, uint32_t len, int64_t step, bool pinnable)
 {
     check(step == 1 || step == -1 || step == REFERENCE_SAVED || step == -REFERENCE_SAVED);
@@ -196,6 +211,8 @@ static void adjust(struct fs *fs, struct fs_loc loc, uint32_t len, int64_t step,
     check(runs_load(fs->map, loc.index, a.lo, a.hi, &rows) == 0);
     compute(&a, &rows);
     store(fs->map, loc.index, &rows, &a.out);
+    for (size_t i = 0; i < a.out.n; i++)
+        if (a.out.v[i].refs == REFERENCE_STRIPE) release_if_alone(fs, loc.index, &a.out.v[i]);
     if (a.retained) fs__retained_add(fs->map, a.retained);
     if (a.retained && fs->on_retained)
         fs->on_retained(fs->on_retained_arg, loc.index, a.retained, step != 1 && step != -1);

@@ -6,7 +6,10 @@
 
 /* The references of saved extents (fs/snapshots/history.h) are counted in the upper half of `refs`. */
 #define REFERENCE_SAVED (INT64_C(1) << 32)
-static inline bool fs__is_retained(uint64_t refs) { return refs && refs % REFERENCE_SAVED == 0; }
+/* Parity covers a live range of a striped band as a whole. Bytes that lose their last reference therefore get this
+ * value, and stay live until nothing else is left of their range. */
+#define REFERENCE_STRIPE (UINT64_C(1) << 61)
+static inline bool fs__is_retained(uint64_t refs) { return refs && refs != REFERENCE_STRIPE && refs % REFERENCE_SAVED == 0; }
 
 /* A run of payload bytes of one log entry, [lo, hi), each referred to by `refs` extents. */
 struct run {

@@ -12,7 +12,25 @@ const char *kv_copies_problem(const struct kv_copies *settings)
     if (is_number && settings->min > settings->copies) return "the minimum must not exceed the number of copies";
     if (settings->out_after_s < 1 || settings->out_after_s > KV_OUT_AFTER_MAX_S)
         return "the delay must be from 1 second to 366 days";
+    if (settings->parity.columns && (settings->parity.columns < BAND_K_MIN || settings->parity.columns > BAND_K_MAX))
+        return "the number of data columns must be from 2 to 4";
+    if (settings->parity.after_s > KV_PARITY_AFTER_MAX_S) return "the age must be at most 3660 days";
     return NULL;
+}
+
+void kv_parity_encode(struct kv_parity parity, struct buf *out)
+{
+    put_u8(out, parity.on);
+    put_u32(out, parity.columns);
+    put_u32(out, parity.after_s);
+}
+
+struct kv_parity kv_parity_decode(struct reader *in)
+{
+    struct kv_parity parity = {.on = get_u8(in)};
+    parity.columns = get_u32(in);
+    parity.after_s = get_u32(in);
+    return parity;
 }
 
 uint32_t kv_copies_effective(const struct kv_copies *settings, uint32_t voters, uint32_t storage_members)
@@ -79,6 +97,12 @@ void kv_copies_status_encode(const struct kv_copies_status *status, struct buf *
         put_u8(out, (uint8_t)status->members[i].stuck);
     }
     put_u8(out, status->reports_pending);
+    kv_parity_encode(status->settings.parity, out);
+    put_u32(out, status->parity.columns);
+    put_u64(out, status->parity.coded_bytes);
+    put_u64(out, status->parity.pending_bytes);
+    put_u64(out, status->parity.saved_bytes);
+    put_u8(out, (uint8_t)status->parity.stuck);
 }
 
 static enum kv_stuck get_stuck(struct reader *in) { return (enum kv_stuck)min_u64(get_u8(in), KV_STUCK_STALLED); }
@@ -91,6 +115,16 @@ static void get_fields_of_0_5(struct reader *in, struct kv_copies_status *out)
         out->members[i].stalled = get_u8(in);
         out->members[i].stuck = get_stuck(in);
     }
+}
+
+static void get_fields_of_0_11(struct reader *in, struct kv_copies_status *out)
+{
+    out->settings.parity = kv_parity_decode(in);
+    out->parity.columns = get_u32(in);
+    out->parity.coded_bytes = get_u64(in);
+    out->parity.pending_bytes = get_u64(in);
+    out->parity.saved_bytes = get_u64(in);
+    out->parity.stuck = get_stuck(in);
 }
 
 /* A later release may append fields. */
@@ -117,6 +151,7 @@ int kv_copies_status_decode(struct slice in, struct kv_copies_status *out)
         if (!get_member(&r, &out->members[out->nmembers])) return QE_FRAME;
     if (!r.bad && reader_left(&r)) get_fields_of_0_5(&r, out);
     if (!r.bad && reader_left(&r)) out->reports_pending = get_u8(&r);
+    if (!r.bad && reader_left(&r)) get_fields_of_0_11(&r, out);
     return r.bad ? QE_FRAME : 0;
 }
 

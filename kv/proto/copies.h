@@ -16,11 +16,23 @@
 #define KV_OUT_AFTER_DEFAULT_S 1800u
 #define KV_OUT_AFTER_MAX_S     (366u * 24 * 3600)
 
+#define KV_PARITY_AFTER_DEFAULT_S (7u * 24 * 3600)
+#define KV_PARITY_AFTER_MAX_S     (3660u * 24 * 3600)
+
+/* Old bands get K data columns, and one parity column for each copy but the first. All fields are 0 while that is off.
+ */
+struct kv_parity {
+    bool on;
+    uint32_t columns; /* K, as far as there are members for it; 0: the K that gives the most space */
+    uint32_t after_s; /* the age from which a band is coded */
+};
+
 struct kv_copies {
     uint32_t copies;
     uint32_t min;         /* New data is refused with ENOSPC rather than kept on fewer members. The default is 1. */
     uint32_t out_after_s; /* A member that is silent for this long is out, and its data is copied again. */
     uint32_t recorded;    /* the number that KV_COPIES_AUTO stands for; 0 until the leader has recorded it */
+    struct kv_parity parity;
 };
 
 enum { KV_COPIES_SET_COPIES = 1, KV_COPIES_SET_MIN = 2, KV_COPIES_SET_OUT_AFTER = 4, KV_COPIES_SET_ALL = 7 };
@@ -41,6 +53,15 @@ static inline struct kv_op kv_op_copies_set(const struct kv_copies *settings, ui
                           .mode = settings->min,
                           .off = settings->out_after_s};
 }
+
+/* It needs LEVEL_0_11, and fails like the operation above. */
+static inline struct kv_op kv_op_parity_set(struct kv_parity parity)
+{
+    return (struct kv_op){.code = KV_PARITY_SET, .flags = parity.on, .mode = parity.columns, .off = parity.after_s};
+}
+
+void kv_parity_encode(struct kv_parity parity, struct buf *out);
+struct kv_parity kv_parity_decode(struct reader *in);
 
 /* Starts or cancels moving all data away from a member. It can be repeated. It fails with -ENOENT if there is no such
  * member, and with -EPERM if no other storage member would remain. */
@@ -75,6 +96,14 @@ struct kv_member_copies {
     uint64_t free_bytes;
 };
 
+struct kv_parity_status {
+    uint32_t columns;       /* the K that old bands get now; 0: they get copies */
+    uint64_t coded_bytes;   /* live data whose keepers have columns */
+    uint64_t pending_bytes; /* live data that is due for another code or for copies, or is getting them */
+    uint64_t saved_bytes;   /* on all disks together, compared with copies */
+    enum kv_stuck stuck;    /* why the pending data makes no progress */
+};
+
 struct kv_copies_status {
     struct kv_copies settings;
     bool placing;       /* Data is assigned to members. Otherwise every member keeps everything. */
@@ -88,6 +117,7 @@ struct kv_copies_status {
     uint64_t bands;
     enum kv_stuck stuck;  /* why some repair or move cannot finish; `move_rate` is then 0 */
     bool reports_pending; /* The members have just started, so copies may exist that are not counted yet. */
+    struct kv_parity_status parity;
     uint32_t nmembers;
     struct kv_member_copies members[RAFT_PEERS_MAX];
 };

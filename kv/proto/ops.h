@@ -391,6 +391,7 @@ enum kv_contents {
     \
     /* -- Copies (kv/proto/copies.h). -- */ \
     X(COPIES_SET, 200, CHANGE, 0_4, ADMIN, CLIENT, NEVER, NONE, NONE, A_FLAGS | A_LEN | A_MODE | A_OFF, 0) \
+    X(PARITY_SET, 199, CHANGE, 0_11, ADMIN, CLIENT, NEVER, NONE, NONE, A_FLAGS | A_MODE | A_OFF, 0) \
     X(COPIES_STATUS, 201, QUERY, 0_4, READER, CLIENT, NEVER, NONE, NONE, 0, R_DATA) \
     X(MEMBER_DRAIN, 202, CHANGE, 0_4, ADMIN, CLIENT, NEVER, NONE, NONE, A_INO | A_FLAGS, 0) \
     /* See kv/store/space/copies.h. */ \
@@ -401,6 +402,7 @@ enum kv_contents {
     \
     /* -- Bands (kv/store/space/bands.h). OFF and OFF2 are the first and the last index. -- */ \
     X(BAND_ASSIGN, 195, CHANGE, 0_4, ADMIN, LEADER, NEVER, NONE, NONE, A_INO | A_OFF | A_OFF2 | A_DATA, 0) \
+    X(BAND_CODE, 198, CHANGE, 0_11, ADMIN, LEADER, NEVER, NONE, NONE, A_INO | A_OFF | A_OFF2 | A_MODE | A_DATA, 0) \
     X(BAND_CONFIRM, 196, CHANGE, 0_4, ADMIN, LEADER, NEVER, NONE, NONE, A_INO | A_DATA, 0) \
     X(BAND_DELETE, 197, CHANGE, 0_4, ADMIN, LEADER, NEVER, NONE, NONE, A_OFF2, 0) \
     \

@@ -161,6 +161,26 @@ uint64_t budget_holds(const struct budget *b, plan_set members)
     return budget_bound(usable, members, (unsigned)min_u64(b->k, plan_count(members)));
 }
 
+uint64_t budget_holds_coded(const struct budget *b, plan_set members, unsigned columns)
+{
+    uint64_t usable[RAFT_PEERS_MAX] = {0};
+    plan_for_each(m, members) usable[m] = budget_usable(b, m);
+    return columns * budget_bound(usable, members, columns + b->k - 1);
+}
+
+unsigned budget_columns(const struct budget *b)
+{
+    const struct kv_parity parity = b->settings.parity;
+    uint64_t most = budget_holds(b, b->eligible);
+    unsigned best = 0;
+    if (!parity.on || b->k < 2) return 0;
+    for (unsigned columns = BAND_K_MIN; columns <= (parity.columns ? parity.columns : BAND_K_MAX); columns++) {
+        const uint64_t holds = budget_holds_coded(b, b->eligible, columns);
+        if (holds > (parity.columns ? 0 : most)) most = holds, best = columns;
+    }
+    return best;
+}
+
 plan_set budget_full(const struct budget *b)
 {
     plan_set result = 0;

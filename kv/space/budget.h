@@ -72,6 +72,10 @@ uint64_t budget_usable(const struct budget *b, unsigned member);
 uint64_t budget_room(const struct budget *b, unsigned member);
 /* Returns how much data these members can hold in all, in k copies or else with one on each. */
 uint64_t budget_holds(const struct budget *b, plan_set members);
+/* The same if all data had so many data columns beside its k - 1 parity columns. It is 0 if the members are too few. */
+uint64_t budget_holds_coded(const struct budget *b, plan_set members, unsigned columns);
+/* Returns the number of data columns that old bands should have, or 0 for copies. */
+unsigned budget_columns(const struct budget *b);
 /* Returns the present members that take no new file data. */
 plan_set budget_full(const struct budget *b);
 /* Returns the storage members whose space counts for new data. */

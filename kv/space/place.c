@@ -186,8 +186,9 @@ static void propose_action(struct kv__place *pl, const struct plan *p, const str
 {
     struct band_members holders = {0};
     plan_for_each(m, action->holders) band_add(&holders, p->in->members[m].id);
-    propose(pl, holders.n ? kv_op_band_assign(action->first, action->last, &holders, pl->env.store->local.applied)
-                          : kv_op_band_delete(action->last));
+    propose(pl, holders.n
+                    ? kv_op_band_code(action->first, action->last, &holders, action->k, pl->env.store->local.applied)
+                    : kv_op_band_delete(action->last));
 }
 
 static uint64_t find_cut(void *store, uint64_t first, uint64_t max_bytes, uint64_t *bytes)
@@ -423,8 +424,9 @@ void kv__place_data_died(struct kv__place *pl) { pl->has_deaths = true; }
 
 void kv__place_finished(struct kv__place *pl, enum kv_code code)
 {
-    bool is_placement = code == KV_BAND_ASSIGN || code == KV_BAND_DELETE || code == KV_MEMBER_MARK ||
-                        code == KV_MEMBER_SILENT || code == KV_MEMBER_SPACE || code == KV_COPIES_RECORD;
+    bool is_placement = code == KV_BAND_ASSIGN || code == KV_BAND_CODE || code == KV_BAND_DELETE ||
+                        code == KV_MEMBER_MARK || code == KV_MEMBER_SILENT || code == KV_MEMBER_SPACE ||
+                        code == KV_COPIES_RECORD;
     if (is_placement && pl->in_flight && --pl->in_flight == 0) wake(pl);
 }
 
@@ -572,7 +574,7 @@ static bool is_last_storage(const struct plan_input *in, unsigned member, bool d
 
 int kv__place_admit(struct kv__place *pl, const struct kv_op *op)
 {
-    if (op->code != KV_MEMBER_DRAIN && op->code != KV_COPIES_SET) return 0;
+    if (op->code != KV_MEMBER_DRAIN && op->code != KV_COPIES_SET && op->code != KV_PARITY_SET) return 0;
     pl->expects_change = true;
     if (op->code != KV_MEMBER_DRAIN) return 0;
     place_view_members(pl->view, &pl->env);

@@ -17,7 +17,12 @@
 #define PLAN_ACTIONS_MAX 64u
 
 struct plan_band {
-    uint64_t first, last, bytes;
+    uint64_t first, last;
+    uint64_t bytes;      /* on each holder; see plan_live() */
+    uint64_t coded_live; /* its live bytes, if `k` is not 0 */
+    uint64_t born_s;
+    uint8_t k, kept_k;               /* of the holders and the keepers; 0 for copies */
+    uint8_t columns[RAFT_PEERS_MAX]; /* by member; band_kept_column(), or UINT8_MAX */
     plan_set holders, confirmed, keepers;
     plan_set copies;     /* see band_copies() */
     plan_set excused;    /* those of them that lack ranges of which they found no copy */
@@ -52,6 +57,7 @@ struct plan_input {
 struct plan_action {
     uint64_t first, last;
     plan_set holders;
+    uint8_t k; /* see kv_op_band_code() */
 };
 
 struct plan {
@@ -68,7 +74,9 @@ struct plan {
     plan_set advancing;                  /* members from which some band is moving or can move */
     enum kv_stuck stuck[RAFT_PEERS_MAX]; /* why some band cannot move from it */
     enum kv_stuck obstacle;              /* why some band cannot get its holders */
-    bool lacks_room;                     /* A member that could otherwise take such a band has no room for it. */
+    uint64_t recoding_bytes;             /* see kv_parity_status.pending_bytes */
+    enum kv_stuck recoding_stuck;
+    bool lacks_room; /* A member that could otherwise take such a band has no room for it. */
 };
 
 /* Derives the figures that the other functions need. `in` must outlive `p`. */
@@ -87,7 +95,22 @@ static inline bool plan_omits(const struct plan_member *member, uint64_t first)
     return member->omitted_index && first <= member->omitted_index;
 }
 
-/* Returns the members that are known to have all of the band. */
+static inline uint64_t plan_live(const struct plan_band *b) { return b->k ? b->coded_live : b->bytes; }
+
+/* Returns the bytes that so much live data takes on each holder, with `k` data columns or with copies. */
+static inline uint64_t plan_share(uint64_t live, unsigned k) { return k ? (live + k - 1) / k : live; }
+
+/* Returns the equivalent copies (band_equivalent()) of some of the members in plan_copies(). */
+static inline unsigned plan_equivalent(const struct plan_band *b, plan_set members)
+{
+    plan_set different = 0;
+    plan_for_each(m, members) different |= !b->kept_k                       ? plan_one(m)
+                                           : b->columns[m] < RAFT_PEERS_MAX ? plan_one(b->columns[m])
+                                                                            : 0;
+    return band_equivalent(b->kept_k, plan_count(different));
+}
+
+/* Returns the members that are known to have all of the band, or of their column. */
 static inline plan_set plan_copies(const struct plan *p, const struct plan_band *b)
 {
     plan_set copies = b->copies;

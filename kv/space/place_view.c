@@ -262,16 +262,21 @@ static struct plan_band load_band(const struct place_view *v, const struct omap 
     check(kv__band_from(map, last, &row) && row.last == last);
     struct band_members copies = band_copies(&row);
     plan_set holders = set_of(v, &row.holders);
-    return (struct plan_band){.first = row.first,
-                              .last = last,
-                              .holders = holders,
-                              .confirmed = set_of(v, &row.confirmed),
-                              .keepers = set_of(v, &row.keepers),
-                              .copies = set_of(v, &copies),
-                              .excused = set_of(v, &row.excused),
-                              .proven = row.settled_generation != 0,
-                              .settled = band_settled(&row),
-                              .departed = plan_count(holders) < row.holders.n};
+    struct plan_band b = {.first = row.first,
+                          .born_s = row.born_s,
+                          .k = row.code.k,
+                          .kept_k = row.kept_code.k,
+                          .last = last,
+                          .holders = holders,
+                          .confirmed = set_of(v, &row.confirmed),
+                          .keepers = set_of(v, &row.keepers),
+                          .copies = set_of(v, &copies),
+                          .excused = set_of(v, &row.excused),
+                          .proven = row.settled_generation != 0,
+                          .settled = band_settled(&row),
+                          .departed = plan_count(holders) < row.holders.n};
+    for (uint32_t m = 0; m < v->input.nmembers; m++) b.columns[m] = (uint8_t)band_kept_column(&row, v->members[m].id);
+    return b;
 }
 
 static void note_arrivals(struct place_view *v, plan_set members, uint64_t bytes)
@@ -294,8 +299,9 @@ static void update_bands(struct place_view *v, const struct kv__store *st)
         while (from < known && (from < to || v->bands[from].last < last)) from++;
         const struct plan_band *old = from < known && v->bands[from].last == last ? &v->bands[from] : NULL;
         struct plan_band b = old && !old->stale ? *old : load_band(v, st->map, last);
-        if (old && old->stale && old->proven) note_arrivals(v, b.copies & ~old->copies, bytes);
-        b.bytes = bytes;
+        b.coded_live = bytes;
+        b.bytes = plan_share(bytes, b.k);
+        if (old && old->stale && old->proven) note_arrivals(v, b.copies & ~old->copies, b.bytes);
         v->bands[to] = b;
     }
     v->input.nbands = count;

@@ -79,7 +79,7 @@ struct kv__store *kv__store_new(const struct kv__store_cb *cb)
     struct kv__store *st = xcalloc(1, sizeof *st);
     st->cb = *cb;
     st->map = omap_new();
-    st->fs = (struct fs){.map = st->map, .on_live = on_live, .on_live_arg = st};
+    st->fs = (struct fs){.map = st->map, .on_live = on_live, .on_live_arg = st, .is_striped = kv__band_is_striped};
     st->level = LEVEL_0_1;
     st->fs.local.gaps = omap_new();
     st->fs.local.edits = fs_edits_new();
@@ -425,6 +425,7 @@ static int apply_record(struct kv__store *st, const struct kv__record *rec, uint
         no_answer(st, pos, KV__SILENT);
         return 0;
     case KV_BAND_ASSIGN:
+    case KV_BAND_CODE:
     case KV_BAND_CONFIRM:
     case KV_BAND_DELETE:
         kv__bands_exec(st, &op, index);

@@ -29,12 +29,39 @@ enum band_holding band_holding_of(const struct band *b, uint64_t id)
     return band_has(&b->excused, id) ? BAND_EXCUSED : BAND_COMPLETE;
 }
 
+unsigned band_column_in(const struct band_members *set, const struct band_code *code, uint64_t id)
+{
+    uint32_t at = 0;
+    while (at < set->n && set->ids[at] != id) at++;
+    check(at < set->n);
+    return code->columns[at];
+}
+
+int band_kept_column(const struct band *b, uint64_t id)
+{
+    if (band_has(&b->keepers, id)) return (int)band_column_in(&b->keepers, &b->kept_code, id);
+    return band_has(&b->holders, id) && !band_recodes(b) ? (int)band_column_in(&b->holders, &b->code, id) : -1;
+}
+
 struct band_members band_copies(const struct band *b)
 {
-    struct band_members copies = b->confirmed;
+    struct band_members copies = band_recodes(b) ? (struct band_members){0} : b->confirmed;
     for (uint32_t i = 0; i < b->keepers.n && copies.n < RAFT_PEERS_MAX; i++)
         if (!band_has(&b->lacking, b->keepers.ids[i])) band_add(&copies, b->keepers.ids[i]);
     return copies;
+}
+
+/* While a column moves, two members have it. */
+unsigned band_copies_among(const struct band *b, const struct band_members *members)
+{
+    const struct band_members copies = band_copies(b);
+    unsigned different = 0;
+    for (uint32_t i = 0; i < copies.n; i++) {
+        const int column = b->kept_code.k ? band_kept_column(b, copies.ids[i]) : (int)i;
+        check(column >= 0);
+        if (band_has(members, copies.ids[i])) different |= 1u << column;
+    }
+    return band_equivalent(b->kept_code.k, (unsigned)__builtin_popcount(different));
 }
 
 bool band_involves(const struct band *b, uint64_t id) { return band_has(&b->holders, id) || band_has(&b->keepers, id); }
@@ -55,6 +82,11 @@ bool band_owed_by(const struct band *b, uint64_t id)
 bool band_surplus_on(const struct band *b, uint64_t id)
 {
     return band_settled(b) && !b->excused.n && !band_has(&b->holders, id);
+}
+
+bool band_trims_on(const struct band *b, uint64_t id)
+{
+    return b->striped && band_settled(b) && !b->excused.n && band_has(&b->holders, id);
 }
 
 void band_claim_encode(const struct band_claim *claim, struct buf *out)

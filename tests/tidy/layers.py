@@ -53,7 +53,7 @@ PUBLIC = ("admin/backup/undelete/choice.h admin/backup/undelete/mounted.h admin/
           "kv/space/safety.h kv/space/shortage.h kv/status.h mount/activity.h mount/lock_lease.h "
           "mount/ops/ops_quota.h mount/proc_status.h mount/restart.h mr/settings.h mr/text.h mr/tls.h raft/links.h "
           "raft/links/penalty.h raft/log/circulation.h raft/log/grouping.h raft/log/hot.h raft/log/margin.h "
-          "raft/log/rescue.h raft/log/store_change.h raft/reread.h")
+          "raft/log/rescue.h raft/log/store_change.h raft/reread.h raft/stripe.h")
 
 # What each sub-folder may include inside its top-level folder: a sibling, one header of a sibling, or "." for the
 # files directly in the top-level folder.

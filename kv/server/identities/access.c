@@ -120,6 +120,9 @@ static bool audit_op(const struct kv__conn *c, const struct kv_op *op)
     case KV_COMPRESSION_SET:
         snprintf(action, sizeof action, "compression %s", op->mode ? "on" : "off");
         break;
+    case KV_PARITY_SET:
+        snprintf(action, sizeof action, "parity %s", op->flags ? "on" : "off");
+        break;
     case KV_COPIES_SET:
         snprintf(action, sizeof action, "copies");
         break;

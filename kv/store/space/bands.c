@@ -24,6 +24,18 @@ static void get_members(struct reader *r, struct band_members *set)
     for (set->n = 0; set->n < count && !r->bad; set->n++) set->ids[set->n] = get_u64(r);
 }
 
+static void put_code(struct buf *out, const struct band_code *code, uint32_t members)
+{
+    put_u8(out, code->k);
+    put_bytes(out, slice_of(code->columns, members));
+}
+
+static void get_code(struct reader *r, struct band_code *code, uint32_t members)
+{
+    code->k = get_u8(r);
+    for (uint32_t i = 0; i < members; i++) code->columns[i] = get_u8(r);
+}
+
 static bool decode(struct slice key, struct slice value, struct band *out)
 {
     struct reader r = reader_of(value);
@@ -36,6 +48,14 @@ static bool decode(struct slice key, struct slice value, struct band *out)
     get_members(&r, &out->excused);
     get_members(&r, &out->keepers);
     get_members(&r, &out->lacking);
+    out->born_s = reader_left(&r) ? get_u64(&r) : 0;
+    out->striped = reader_left(&r) > 0;
+    out->former_k = out->striped ? get_u8(&r) : 0;
+    out->code = out->kept_code = (struct band_code){0};
+    if (out->striped) {
+        get_code(&r, &out->code, out->holders.n);
+        get_code(&r, &out->kept_code, out->keepers.n);
+    }
     return used && key.n == 1 + used && reader_done(&r);
 }
 
@@ -47,10 +67,26 @@ static bool is_subset(const struct band_members *part, const struct band_members
     return true;
 }
 
+static bool is_valid_k(unsigned k, uint32_t members)
+{
+    return !k || (k >= BAND_K_MIN && k <= BAND_K_MAX && k <= members);
+}
+
+static bool is_valid_code(const struct band_code *code, uint32_t members)
+{
+    for (uint32_t i = 0; i < members; i++) {
+        const uint8_t column = code->columns[i];
+        if (code->k ? column >= RAFT_PEERS_MAX || memchr(code->columns, column, i) : column) return false;
+    }
+    return is_valid_k(code->k, members);
+}
+
 bool kv__band_row_valid(struct slice key, struct slice value)
 {
     struct band b = {0};
     if (!decode(key, value, &b) || b.first > b.last || b.last >= b.generation || b.holders.n == 0) return false;
+    if (!is_valid_code(&b.code, b.holders.n) || !is_valid_code(&b.kept_code, b.keepers.n)) return false;
+    if (!is_valid_k(b.former_k, RAFT_PEERS_MAX) || (b.striped && !b.keepers.n)) return false;
     return is_subset(&b.confirmed, &b.holders) && is_subset(&b.excused, &b.holders) &&
            is_subset(&b.lacking, &b.keepers);
 }
@@ -62,6 +98,12 @@ bool kv__band_from(const struct omap *map, uint64_t index, struct band *out)
     if (!omap_seek(&it, map, key_of(from, index)) || omap_iter_key(&it).p[0] != ROW_BAND) return false;
     check(decode(omap_iter_key(&it), omap_iter_value(&it), out));
     return true;
+}
+
+bool kv__band_is_striped(const struct omap *map, uint64_t index)
+{
+    struct band b;
+    return kv__band_from(map, index, &b) && b.first <= index && b.striped;
 }
 
 static void save(struct kv__store *st, const struct band *b)
@@ -77,6 +119,12 @@ static void save(struct kv__store *st, const struct band *b)
     put_members(row, &b->excused);
     put_members(row, &b->keepers);
     put_members(row, &b->lacking);
+    if (b->born_s || b->striped) put_u64(row, b->born_s);
+    if (b->striped) {
+        put_u8(row, b->former_k);
+        put_code(row, &b->code, b->holders.n);
+        put_code(row, &b->kept_code, b->keepers.n);
+    }
     omap_put(st->map, key_of(key, b->last), buf_slice(row));
     if (st->cb.band) st->cb.band(st->cb.arg, b);
 }
@@ -176,6 +224,15 @@ struct kv_op kv_op_band_assign(uint64_t first, uint64_t last, const struct band_
                           .data = slice_of(holders->ids, holders->n * sizeof *holders->ids)};
 }
 
+struct kv_op kv_op_band_code(uint64_t first, uint64_t last, const struct band_members *holders, unsigned k,
+                             uint64_t seen)
+{
+    struct kv_op op = kv_op_band_assign(first, last, holders, seen);
+    if (k) op.code = KV_BAND_CODE;
+    op.mode = k;
+    return op;
+}
+
 struct kv_op kv_op_band_delete(uint64_t last) { return (struct kv_op){.code = KV_BAND_DELETE, .off2 = last}; }
 
 struct kv_op kv_op_band_confirm(uint64_t member, struct slice claims)
@@ -190,13 +247,50 @@ static bool parse_holders(struct slice ids, struct band_members *out)
     return out->ids[0] != 0;
 }
 
-static void create(struct kv__store *st, const struct band *b)
+static void create(struct kv__store *st, struct band *b)
 {
     uint64_t bytes;
+    if (st->level >= LEVEL_0_11 && st->wall > 0) b->born_s = (uint64_t)st->wall / NS_PER_S;
     fs_live_span(&st->fs, b->first, b->last, UINT64_MAX, &bytes);
     check(bytes <= st->band_sizes.open);
     st->band_sizes.open -= bytes;
     append_size(st, b->last, bytes);
+}
+
+enum { NO_COLUMN = UINT8_MAX };
+
+static bool is_free(const struct band *b, unsigned column)
+{
+    return !memchr(b->code.columns, (int)column, b->holders.n);
+}
+
+static void retain_columns(struct band *b, const struct band_members *members, const struct band_code *code)
+{
+    for (uint32_t i = 0; code->k == b->code.k && i < b->holders.n; i++) {
+        if (b->code.columns[i] != NO_COLUMN || !band_has(members, b->holders.ids[i])) continue;
+        const unsigned column = band_column_in(members, code, b->holders.ids[i]);
+        if (is_free(b, column)) b->code.columns[i] = (uint8_t)column;
+    }
+}
+
+static void give_free_columns(struct band *b, bool to_keepers)
+{
+    for (uint32_t i = 0, column = 0; i < b->holders.n; i++) {
+        if (b->code.columns[i] != NO_COLUMN || band_has(&b->keepers, b->holders.ids[i]) != to_keepers) continue;
+        while (!is_free(b, column)) column++;
+        b->code.columns[i] = (uint8_t)column;
+    }
+}
+
+/* In a new code, the keepers come last and so take the parity, which they can compute from what they have. */
+static void order_columns(struct band *b, const struct band *before)
+{
+    memset(b->code.columns, NO_COLUMN, b->holders.n);
+    retain_columns(b, &b->keepers, &b->kept_code);
+    retain_columns(b, &before->holders, &before->code);
+    give_free_columns(b, false);
+    give_free_columns(b, true);
+    check(is_valid_code(&b->code, b->holders.n));
 }
 
 /* Gives `b` the keepers of the bands that it replaces. Returns false if it cannot replace them. */
@@ -205,8 +299,15 @@ static bool inherit(const struct kv__store *st, struct band *b, uint64_t seen)
     struct band part;
     if (!kv__band_from(st->map, b->first, &part) || part.first != b->first) return false;
     b->keepers = part.keepers;
+    b->kept_code = part.kept_code;
+    if (b->code.k && !b->keepers.n) return false;
+    if (b->code.k) order_columns(b, &part);
     do {
         if (part.generation > seen || !band_same(&part.keepers, &b->keepers)) return false;
+        if (memcmp(&part.kept_code, &b->kept_code, sizeof b->kept_code) != 0) return false;
+        if (part.former_k) b->former_k = part.former_k;
+        b->striped |= part.striped;
+        b->born_s = max_u64(b->born_s, part.born_s);
         b->settled_generation = max_u64(b->settled_generation, part.settled_generation);
         for (uint32_t i = 0; i < part.lacking.n; i++) band_add(&b->lacking, part.lacking.ids[i]);
     } while (part.last < b->last && kv__band_from(st->map, part.last + 1, &part));
@@ -217,7 +318,12 @@ static void assign(struct kv__store *st, const struct kv_op *op, uint64_t index)
 {
     struct band b = {.first = op->off, .last = op->off2, .generation = index};
     if (!parse_holders(op->data, &b.holders) || b.first > b.last || b.last >= index) return;
-    if (b.first == kv__bands_open_first(st)) {
+    if (op->code == KV_BAND_CODE) {
+        if (st->level < LEVEL_0_11 || !op->mode || !is_valid_k(op->mode, b.holders.n)) return;
+        b.code.k = (uint8_t)op->mode;
+        b.striped = true;
+    }
+    if (b.first == kv__bands_open_first(st) && !b.striped) {
         create(st, &b);
     } else {
         if (!inherit(st, &b, op->ino)) return;
@@ -256,7 +362,9 @@ static void confirm(struct band *b, uint64_t member)
     band_add(&b->confirmed, member);
     if (!band_settled(b)) return;
     b->settled_generation = b->generation;
+    if (band_recodes(b)) b->former_k = b->kept_code.k;
     b->keepers = b->holders;
+    b->kept_code = b->code;
     b->lacking.n = 0;
 }
 
@@ -294,7 +402,7 @@ void kv__bands_review(struct kv__store *st, uint64_t index)
 void kv__bands_exec(struct kv__store *st, const struct kv_op *op, uint64_t index)
 {
     if (st->level < LEVEL_0_4) return;
-    if (op->code == KV_BAND_ASSIGN) assign(st, op, index);
+    if (op->code == KV_BAND_ASSIGN || op->code == KV_BAND_CODE) assign(st, op, index);
     if (op->code == KV_BAND_DELETE) delete_if_empty(st, op->off2);
     if (op->code == KV_BAND_CONFIRM) record_claims(st, op->ino, op->data);
 }

@@ -3,6 +3,8 @@
  *   key           value
  *   E | last      u64 first, u64 generation, u64 settled generation, and the five sets of members in the order of
  *                 struct band, each as a u8 count and u64 ids
+ *                 From LEVEL_0_11: u64 time of birth, and for a striped band u8 former K and the codes of the holders
+ *                 and the keepers, each as u8 K and a u8 column for each member
  *
  * Bands do not overlap. The *open range* is everything after the last band. A gap between bands has no live data. Only
  * the leader proposes the operations, which have no reply and no effect unless their conditions hold. */
@@ -24,6 +26,7 @@ struct kv__band_sizes {
  *
  *     for (struct band b = {0}; kv__band_from(st->map, b.last + 1, &b);) */
 bool kv__band_from(const struct omap *map, uint64_t index, struct band *out);
+bool kv__band_is_striped(const struct omap *map, uint64_t index); /* the band that contains this entry */
 size_t kv__bands_count(const struct kv__store *st);
 uint64_t kv__band_bytes(const struct kv__store *st, const struct band *b);
 /* Returns the last index of the band at this position, counted from 0, and sets `bytes` to its size. */
@@ -38,11 +41,15 @@ uint64_t kv__bands_cut(const struct kv__store *st, uint64_t first, uint64_t max_
  *
  * - the beginning of the open range, which creates a band;
  * - a band, which reassigns it;
- * - several whole bands with the same keepers, which merges them.
+ * - several whole bands with the same keepers and columns, which merges them.
  *
  * It has no effect if one of them was assigned after the entry `seen`, on which the caller based its decision. The
  * operation borrows `holders`. */
 struct kv_op kv_op_band_assign(uint64_t first, uint64_t last, const struct band_members *holders, uint64_t seen);
+/* The same with `k` data columns, or with copies if that is 0. A code needs a band that has settled before, and at
+ * least `k` holders. While K stays, the keepers retain their columns, and new holders take the lowest free ones. */
+struct kv_op kv_op_band_code(uint64_t first, uint64_t last, const struct band_members *holders, unsigned k,
+                             uint64_t seen);
 /* Deletes the band if it has no live bytes. */
 struct kv_op kv_op_band_delete(uint64_t last);
 /* Records a member's claims, as encoded by band_claim_encode(). A claim about another generation has no effect. */

@@ -23,6 +23,7 @@ struct kv_copies kv__copies_load(const struct omap *map)
     settings.min = get_u32(&in);
     settings.out_after_s = get_u32(&in);
     if (reader_left(&in)) settings.recorded = get_u32(&in);
+    if (reader_left(&in)) settings.parity = kv_parity_decode(&in);
     return in.bad || kv_copies_problem(&settings) ? defaults : settings;
 }
 
@@ -66,7 +67,8 @@ static void save_settings(struct omap *map, const struct kv_copies *settings)
     put_u32(&row, settings->copies);
     put_u32(&row, settings->min);
     put_u32(&row, settings->out_after_s);
-    if (settings->recorded) put_u32(&row, settings->recorded);
+    if (settings->recorded || settings->parity.on) put_u32(&row, settings->recorded);
+    if (settings->parity.on) kv_parity_encode(settings->parity, &row);
     omap_put(map, slice_of(settings_key, sizeof settings_key), buf_slice(&row));
     buf_free(&row);
 }
@@ -95,6 +97,15 @@ static int set_copies(struct omap *map, const struct kv_op *op)
     if (op->flags & KV_COPIES_SET_MIN) settings.min = op->mode;
     if (op->flags & KV_COPIES_SET_OUT_AFTER) settings.out_after_s = (uint32_t)op->off;
     if (kv_copies_problem(&settings)) return -EINVAL;
+    save_settings(map, &settings);
+    return 0;
+}
+
+static int set_parity(struct omap *map, const struct kv_op *op)
+{
+    struct kv_copies settings = kv__copies_load(map);
+    settings.parity = (struct kv_parity){.on = op->flags, .columns = op->mode, .after_s = (uint32_t)op->off};
+    if (op->flags > 1 || op->off > UINT32_MAX || kv_copies_problem(&settings)) return -EINVAL;
     save_settings(map, &settings);
     return 0;
 }
@@ -141,6 +152,7 @@ static int record_member(struct omap *map, const struct kv_op *op)
 int kv__copies_exec(struct omap *map, const struct kv_op *op)
 {
     if (op->code == KV_COPIES_SET) return set_copies(map, op);
+    if (op->code == KV_PARITY_SET) return set_parity(map, op);
     if (op->code == KV_COPIES_RECORD) return record_copies(map, op->len);
     if (op->code == KV_MEMBER_MARK) return mark(map, op->ino, op->mode, op->flags);
     if (op->code == KV_MEMBER_SILENT || op->code == KV_MEMBER_SPACE) return record_member(map, op);
