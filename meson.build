@@ -19,7 +19,7 @@ root = include_directories('.')
 portable = get_option('portable')
 bundled = portable ? {'static': true} : {}
 portable_link_args = ['-Wl,-z,relro,-z,now',
-  '-Wl,--exclude-libs=libbz2.a:libfuse3.a:libgmp.a:libjansson.a:libre2.a:libutf8proc.a:libuv_a.a']
+  '-Wl,--exclude-libs=libbz2.a:libfuse3.a:libgmp.a:libisal.a:libjansson.a:libre2.a:libutf8proc.a:libuv_a.a']
 
 libuv = dependency(portable ? 'libuv-static' : 'libuv', version: '>=1.44')
 fuse3 = dependency('fuse3', version: '>=3.14', kwargs: bundled)
@@ -27,6 +27,9 @@ libmount = dependency('mount')
 jansson = dependency('jansson', kwargs: bundled)
 openssl = dependency('openssl', version: '>=3.0')
 isal = dependency('libisal')
+if get_option('isal_dir') != ''
+  isal = meson.get_compiler('c').find_library('isal', dirs: get_option('isal_dir'), static: true)
+endif
 lz4 = dependency('liblz4')
 zlib = dependency('zlib')
 zstd = dependency('libzstd')

@@ -15,7 +15,10 @@ expect 0 '^$' check OPENSSL_version_major -lcrypto
 expect 1 'needs GLIBC_2.36 of libc.so.6, for: pidfd_open' check pidfd_open
 expect 1 'needs libutf8proc.so' check utf8proc_version -lutf8proc
 expect 1 'needs libarchive.so' check archive_version_number -larchive
+expect 1 'needs libisal.so' check ec_encode_data -lisal
 expect 1 'search path' check getpid -Wl,-rpath,/opt
+printf '.text\n.quad main\n' >absolute.s
+expect 1 'has text relocations' check getpid -xassembler absolute.s -z notext -z noexecstack
 
 # hardened OPTION... checks a program whose own code is built with these further options. Its library is always hardened.
 hardened() {
