@@ -345,13 +345,40 @@ static int compare_borders(const void *a, const void *b)
     return (x->pos > y->pos) - (x->pos < y->pos);
 }
 
+static bool is_run_of(const struct omap_iter *it, uint64_t index, struct run *out)
+{
+    return it->valid && fs__key_of(omap_iter_key(it), ROW_PAYLOAD, index) &&
+           fs__run_decode(omap_iter_key(it), omap_iter_value(it), out) == 0;
+}
+
+/* A remnant lies in a striped band, overlaps nothing, and touches referenced bytes but no other remnant. */
+static bool is_proper_remnant(const struct fs *fs, const struct omap_iter *it)
+{
+    struct omap_iter back = *it, on = *it;
+    struct run run, before, after;
+    if (!it->valid || !fs__key_of_kind(omap_iter_key(it), ROW_PAYLOAD)) return false;
+    const uint64_t index = fs__key_get_id(omap_iter_key(it));
+    if (!is_run_of(it, index, &run) || run.refs != REFERENCE_STRIPE) return false;
+    omap_prev(&back);
+    omap_next(&on);
+    const bool follows = is_run_of(&back, index, &before) && before.hi >= run.lo;
+    const bool precedes = is_run_of(&on, index, &after) && after.lo <= run.hi;
+    if (follows && before.hi != run.lo) return false;
+    if (precedes && (after.lo != run.hi || after.refs == REFERENCE_STRIPE)) return false;
+    return (follows || precedes) && (!fs->is_striped || fs->is_striped(fs->map, index));
+}
+
+static void skip_remnants(const struct checker *c, struct omap_iter *it)
+{
+    while (is_proper_remnant(c->fs, it)) omap_next(it);
+}
+
 /* The payload rows must go on with exactly this run. */
 static int expect_run(struct checker *c, struct omap_iter *it, uint64_t index, const struct run *must)
 {
     struct run is;
-    if (!it->valid || !fs__key_of(omap_iter_key(it), ROW_PAYLOAD, index) ||
-        fs__run_decode(omap_iter_key(it), omap_iter_value(it), &is) != 0 || is.lo != must->lo || is.hi != must->hi ||
-        is.refs != must->refs)
+    skip_remnants(c, it);
+    if (!is_run_of(it, index, &is) || is.lo != must->lo || is.hi != must->hi || is.refs != must->refs)
         return wrong(c, "files refer %llu times to bytes [%llu, %llu) of log entry %llu; the payload rows differ",
                      INO(must->refs), INO(must->lo), INO(must->hi), INO(index));
     if (fs__is_retained(is.refs)) c->snapshots.retained += is.hi - is.lo;
@@ -379,6 +406,7 @@ static int check_payload(struct checker *c)
         run.refs += (uint64_t)step;
         run.lo = from->pos;
     }
+    skip_remnants(c, &it);
     if (it.valid && fs__key_of_kind(omap_iter_key(&it), ROW_PAYLOAD))
         return wrong(c, "no file refers to the payload of a row of log entry %llu",
                      INO(fs__key_get_id(omap_iter_key(&it))));

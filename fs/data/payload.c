@@ -7,6 +7,7 @@
 
 #include <stdlib.h>
 
+#include "fs/data/remnant.h"
 #include "fs/snapshots/history.h"
 #include "fs/snapshots/pinned.h"
 #include "fs/varint.h"
@@ -48,7 +49,7 @@ int fs__run_decode(struct slice key, struct slice row, struct run *out)
     uint64_t len = varint_get(&r);
     out->refs = varint_get(&r);
     out->hi = out->lo + len;
-    bool sane = len > 0 && len <= UINT32_MAX && out->hi <= UINT32_MAX && out->refs > 0 && out->refs >> 62 == 0;
+    bool sane = len > 0 && len <= UINT32_MAX && out->hi <= UINT32_MAX && out->refs > 0 && out->refs <= REFERENCE_STRIPE;
     return reader_done(&r) && sane ? 0 : -EUCLEAN;
 }
 
@@ -93,10 +94,15 @@ int fs__payload_check(const struct omap *map, struct fs_loc loc, uint32_t len, b
     runs_init(&rows);
     int err = runs_load(map, loc.index, pos, hi, &rows);
     for (size_t i = 0; !err && i < rows.n && pos < hi; i++)
-        if (rows.v[i].lo <= pos) pos = max_u64(pos, rows.v[i].hi);
+        if (rows.v[i].lo <= pos && rows.v[i].refs != REFERENCE_STRIPE) pos = max_u64(pos, rows.v[i].hi);
     runs_free(&rows);
     if (err) return err;
     return must_live && pos < hi ? -EUCLEAN : 0;
+}
+
+bool fs_is_referenced(const struct fs *fs, struct fs_loc loc, uint32_t len)
+{
+    return len == 0 || fs__payload_check(fs->map, loc, len, true) == 0;
 }
 
 void fs__payload_runs(const struct omap *map, struct fs_loc loc, uint32_t len, run_fn *emit, void *ctx)
@@ -106,7 +112,7 @@ void fs__payload_runs(const struct omap *map, struct fs_loc loc, uint32_t len, r
     runs_init(&rows);
     int err = runs_load(map, loc.index, loc.off, hi, &rows);
     for (size_t i = 0; !err && i < rows.n; i++)
-        if (rows.v[i].lo < hi && rows.v[i].hi > loc.off) emit(ctx, &rows.v[i]);
+        if (rows.v[i].lo < hi && rows.v[i].hi > loc.off && rows.v[i].refs != REFERENCE_STRIPE) emit(ctx, &rows.v[i]);
     runs_free(&rows);
 }
 
@@ -125,6 +131,7 @@ struct adjust {
     uint64_t index, lo, hi;
     int64_t step;
     bool pinnable;            /* a pin may keep the bytes that die */
+    bool leaves_remnant;
     int64_t retained;         /* the change of fs_snapshot_totals.retained */
     struct runs out;
 };
@@ -144,10 +151,15 @@ static void emit_run(struct adjust *a, uint64_t lo, uint64_t hi, uint64_t refs)
 static void emit_changed(struct adjust *a, uint64_t lo, uint64_t hi, uint64_t refs)
 {
     if (lo >= hi || (refs == 0 && a->step < 0)) return;
-    uint64_t now = refs + (uint64_t)a->step;
+    if (refs == REFERENCE_STRIPE && a->step < 0) {
+        emit_run(a, lo, hi, refs);
+        return;
+    }
+    uint64_t now = refs % REFERENCE_STRIPE + (uint64_t)a->step;
     struct fs_loc loc = {.index = a->index, .off = (uint32_t)lo};
     if (now == 0 && a->pinnable && fs__keep_if_pinned(a->fs, loc, (uint32_t)(hi - lo))) now = 1;
     if (now == 0 && a->fs->is_striped && a->fs->is_striped(a->fs->map, a->index)) now = REFERENCE_STRIPE;
+    a->leaves_remnant |= now == REFERENCE_STRIPE;
     a->retained += (fs__is_retained(now) - fs__is_retained(refs)) * (int64_t)(hi - lo);
     if ((refs == 0 || now == 0) && a->fs->on_live)
         a->fs->on_live(a->fs->on_live_arg, loc, (uint32_t)(hi - lo), a->step > 0 ? 1 : -1);
@@ -211,7 +223,7 @@ static void adjust(struct fs *fs, struct fs_loc loc, uint32_t len, int64_t step,
     check(runs_load(fs->map, loc.index, a.lo, a.hi, &rows) == 0);
     compute(&a, &rows);
     store(fs->map, loc.index, &rows, &a.out);
-    for (size_t i = 0; i < a.out.n; i++)
+    for (size_t i = 0; a.leaves_remnant && i < a.out.n; i++)
         if (a.out.v[i].refs == REFERENCE_STRIPE) release_if_alone(fs, loc.index, &a.out.v[i]);
     if (a.retained) fs__retained_add(fs->map, a.retained);
     if (a.retained && fs->on_retained)

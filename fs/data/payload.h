@@ -6,8 +6,8 @@
 
 /* The references of saved extents (fs/snapshots/history.h) are counted in the upper half of `refs`. */
 #define REFERENCE_SAVED (INT64_C(1) << 32)
-/* Parity covers a live range of a striped band as a whole. Bytes that lose their last reference therefore get this
- * value, and stay live until nothing else is left of their range. */
+/* Parity covers a live range of a striped band as a whole. Bytes that lose their last reference therefore become
+ * a *remnant*, which has this value and stays live until nothing else is left of its range. */
 #define REFERENCE_STRIPE (UINT64_C(1) << 61)
 static inline bool fs__is_retained(uint64_t refs) { return refs && refs != REFERENCE_STRIPE && refs % REFERENCE_SAVED == 0; }
 
@@ -22,7 +22,7 @@ int fs__run_decode(struct slice key, struct slice row, struct run *out);
 /* Can the references to these bytes be changed? -EINVAL if an entry cannot have them, -EUCLEAN if the rows around them
  * are damaged or, with must_live, there is a byte among them that nobody refers to. */
 int fs__payload_check(const struct omap *map, struct fs_loc loc, uint32_t len, bool must_live);
-/* Reports the whole of each run that overlaps these bytes. */
+/* Reports the whole of each run that overlaps these bytes, except for remnants. */
 typedef void run_fn(void *ctx, const struct run *run);
 void fs__payload_runs(const struct omap *map, struct fs_loc loc, uint32_t len, run_fn *emit, void *ctx);
 /* Returns the highest `refs` among these bytes. */

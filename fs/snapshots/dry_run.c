@@ -23,6 +23,7 @@ struct fs_dry_run *fs_dry_run_new(const struct fs *fs, struct omap *copy, struct
 {
     struct fs_dry_run *run = xcalloc(1, sizeof *run);
     check(copy != fs->map && ids.n % sizeof(uint32_t) == 0);
+    /* Without is_striped, the bytes that would become remnants count as freed, as they are once they are reclaimed. */
     run->fs = (struct fs){
         .map = copy, .level = fs->level, .extended = fs->extended, .on_live = count_freed, .on_live_arg = run};
     fs_snapshots_load(&run->fs); /* This replaces the observer of the original. */

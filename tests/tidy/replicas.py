@@ -12,7 +12,8 @@ from pathlib import Path
 FOLDERS = ("fs", "kv/store", "kv/lock", "kv/proto")
 ENTRY = "kv/store/store.c:kv__store_apply"
 # Functions that are called through pointers which were set before the entry.
-CALLBACKS = ("kv/store/store.c:on_live", "fs/snapshots/history.c:needs_saving", "fs/snapshots/history.c:before_change")
+CALLBACKS = ("kv/store/store.c:on_live", "fs/snapshots/history.c:needs_saving", "fs/snapshots/history.c:before_change",
+             "kv/store/space/bands.c:kv__band_is_striped")
 # The functions that read local state, and why the map does not depend on it.
 READERS = {
     "kv/store/store.c:kv__store_tell_live": "It only reports live bytes to the log.",

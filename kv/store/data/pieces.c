@@ -1,6 +1,7 @@
 /* pieces.c - see pieces.h. */
 #include <stdlib.h>
 
+#include "fs/data/remnant.h"
 #include "kv/store/query.h"
 
 enum {
@@ -9,22 +10,9 @@ enum {
 };
 #define DRAFT_PACKED (UINT32_C(1) << 31)
 
-struct liveness {
-    uint64_t from, to, live;
-};
-
-static void add_live(void *liveness, uint32_t off, uint32_t len)
-{
-    struct liveness *l = liveness;
-    const uint64_t from = max_u64(l->from, off), to = min_u64(l->to, (uint64_t)off + len);
-    l->live += to > from ? to - from : 0;
-}
-
 bool kv__range_is_live(const struct fs *fs, struct node_range range)
 {
-    struct liveness liveness = {.from = range.off, .to = (uint64_t)range.off + range.n};
-    fs_live_ranges(fs, range.index, add_live, &liveness);
-    return liveness.live == range.n;
+    return fs_is_referenced(fs, (struct fs_loc){range.index, range.off}, range.n);
 }
 
 struct kv__piece *kv__result_piece(struct kv__result *res, const struct fs_piece *piece, size_t at)

@@ -4,5 +4,7 @@ foreach name : ['attributes', 'check', 'data', 'du', 'fragments', 'inode', 'keys
   test('fs-' + name, executable('test_fs_' + name, 'test_fs_' + name + '.c', dependencies: [fs_dep, cmocka],
     link_with: fs_test_lib), suite: {'model': ['optimized', 'slow'], 'session': 'optimized'}.get(name, 'unit'), timeout: 300)
 endforeach
-test('fs-pack', executable('test_fs_pack', 'test_fs_pack.c', dependencies: [fs_dep, util_dep, cmocka], link_with: fs_test_lib),
-  suite: 'unit', timeout: 300)
+foreach name : ['pack', 'remnants']
+  test('fs-' + name, executable('test_fs_' + name, 'test_fs_' + name + '.c', dependencies: [fs_dep, util_dep, cmocka],
+    link_with: fs_test_lib), suite: 'unit', timeout: 300)
+endforeach

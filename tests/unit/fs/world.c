@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "fs/data/discard.h"
+#include "fs/data/payload.h"
 
 static void on_live(void *arg, struct fs_loc loc, uint32_t len, int sign)
 {
@@ -94,14 +95,26 @@ static bool mark_extent(void *ctx, uint64_t ino, const struct fs_piece *extent)
     return true;
 }
 
-/* Extents name what is live: all of it, unless discarded extents wait for fs_sweep. */
+uint64_t world_remnants(const struct world *w)
+{
+    struct omap_iter it;
+    struct run run;
+    uint64_t bytes = 0;
+    const uint8_t kind = ROW_PAYLOAD;
+    for (omap_seek(&it, w->fs.map, slice_of(&kind, 1)); it.valid && omap_iter_key(&it).p[0] == kind; omap_next(&it))
+        if (!fs__run_decode(omap_iter_key(&it), omap_iter_value(&it), &run) && run.refs == REFERENCE_STRIPE)
+            bytes += run.hi - run.lo;
+    return bytes;
+}
+
+/* Extents name what is live: all but the remnants, unless discarded extents wait for fs_sweep. */
 static void check_extents(const struct world *w)
 {
     struct tally t = {.w = w, .seen = xcalloc(w->entries + 1, sizeof *t.seen)};
     for (uint64_t i = 0; i < w->entries; i++) t.seen[i] = xcalloc(w->log[i].n + 1, sizeof **t.seen);
     struct fs_extent_at at = {0};
     while (fs_some_extents(&w->fs, &at, 3, mark_extent, &t)) {}
-    if (!fs__discard_pending(w->fs.map)) assert_int_equal(t.bytes, w->live_bytes);
+    if (!fs__discard_pending(w->fs.map)) assert_int_equal(t.bytes + world_remnants(w), w->live_bytes);
     for (uint64_t i = 0; i < w->entries; i++) free(t.seen[i]);
     free(t.seen);
 }

@@ -36,6 +36,7 @@ struct fs_loc world_log(struct world *w, struct slice data);
 
 /* Everything must hold: fs_check, and the live record equal to fs_all_ranges and fs_live_ranges. */
 void world_check(struct world *w);
+uint64_t world_remnants(const struct world *w); /* in bytes */
 /* The same for a map that a test has damaged: true if fs_check finds something. */
 bool world_damaged(struct world *w);
 

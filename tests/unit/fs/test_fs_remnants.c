@@ -1,0 +1,179 @@
+/* The ranges of striped entries under random changes, beside a filesystem in which nothing is striped. */
+#include <fcntl.h>
+
+#include "fs/data/payload.h"
+#include "fs/data/remnant.h"
+#include "fs/snapshots/dry_run.h"
+#include "tests/unit/fs/world.h"
+#include "util/lz4_block.h"
+
+enum { FILES = 3, SPAN = 3 * FS_PACK_BLOCK, PAGE = 4096, PUNCH = FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE };
+
+static uint64_t striped_below;
+static uint64_t files[FILES];
+
+static bool is_striped(const struct omap *map, uint64_t index) { return index < striped_below; }
+
+static struct world *new_world(bool stripes)
+{
+    struct world *w = world_new();
+    w->fs.extended = true;
+    w->fs.level = LEVEL_NEWEST;
+    w->fs.is_striped = stripes ? is_striped : NULL;
+    w->expand = lz4_block_expand;
+    world_log(w, S("No data has the index 0."));
+    for (unsigned i = 0; i < FILES; i++) files[i] = world_file(w, FS_ROOT_INO, (char[]){(char)('a' + i), 0});
+    striped_below = 0;
+    return w;
+}
+
+static void write_some(struct world *w, struct prng *rng, uint64_t ino, uint64_t off, size_t len)
+{
+    static uint8_t bytes[SPAN];
+    struct buf stored = {0}, table = {0};
+    struct fs_pack pack;
+    for (size_t i = 0; i < len; i++) bytes[i] = i % 64 < 8 ? (uint8_t)prng_u64(rng) : '.';
+    if (prng_chance(rng, 50) && fs_pack_data(lz4_block_compress, slice_of(bytes, len), &stored, &table)) {
+        const struct fs_loc loc = world_log(w, buf_slice(&stored));
+        assert_true(fs_pack_of_write(buf_slice(&table), &pack));
+        assert_int_equal(fs_write_packed(&w->fs, &w->ctx, ino, off, false, &pack, loc, NULL, NULL), 0);
+    } else {
+        assert_int_equal(world_write(w, ino, off, bytes, len), 0);
+    }
+    buf_free(&stored);
+    buf_free(&table);
+}
+
+static void toggle_snapshot(struct world *w, struct slice name)
+{
+    struct fs_snapshot found, created = {.name = name, .index = w->entries - 1};
+    if (fs_snapshot_named(&w->fs, name, &found))
+        assert_int_equal(fs_snapshot_delete(&w->fs, found.id), 0);
+    else
+        assert_int_equal(fs_snapshot_create(&w->fs, &created), 0);
+}
+
+static void change(struct world *w, struct prng rng)
+{
+    struct fs *fs = &w->fs;
+    const uint64_t ino = files[prng_below(&rng, FILES)], other = files[prng_below(&rng, FILES)];
+    const uint64_t off = prng_below(&rng, SPAN), len = 1 + prng_below(&rng, prng_chance(&rng, 50) ? PAGE : SPAN);
+    const uint64_t tag = fs->newest.id && prng_chance(&rng, 50) ? fs_snapshot_tag(fs->newest.id) : 0;
+    fs->freed = prng_chance(&rng, 20) ? UINT32_MAX : 0; /* A busy entry leaves extents to the sweep. */
+    switch (prng_below(&rng, 10)) {
+    case 0: fs_fallocate(fs, &w->ctx, ino, PUNCH, off, len, NULL); break;
+    case 1: fs_setattr(fs, &w->ctx, ino, FS_SET_SIZE, &(struct fs_attr){.size = off}, NULL); break;
+    case 2: fs_copy_range(fs, &w->ctx, other | tag, prng_below(&rng, SPAN), ino, off, len, NULL); break;
+    case 3: toggle_snapshot(w, slice_of("snap", 1 + prng_below(&rng, 3))); break;
+    case 4:
+        fs_unpin(fs, 1);
+        if (prng_chance(&rng, 30)) fs_pin(fs, 1, w->entries - 1);
+        break;
+    case 5:
+    case 6: fs_sweep(fs); break;
+    default: write_some(w, &rng, ino, off, len);
+    }
+}
+
+struct range {
+    uint64_t index;
+    uint32_t off, len;
+};
+
+static void collect(void *ranges, uint64_t index, uint32_t off, uint32_t len)
+{
+    if (index < striped_below) buf_append(ranges, &(struct range){index, off, len}, sizeof(struct range));
+}
+
+/* Exactly those of the earlier ranges must remain of which the plain filesystem still has a byte. */
+static void expect_whole_ranges(const struct world *w, const struct world *plain, const struct buf *before)
+{
+    struct buf expected = {0}, found = {0};
+    for (size_t i = 0; i < before->n / sizeof(struct range); i++) {
+        const struct range *r = (const struct range *)before->p + i;
+        const bool *live = plain->log[r->index].live + r->off;
+        if (memchr(live, true, r->len)) buf_append(&expected, r, sizeof *r);
+        assert_int_equal(fs_is_referenced(&w->fs, (struct fs_loc){r->index, r->off}, r->len),
+                         !memchr(live, false, r->len));
+    }
+    fs_all_ranges(&w->fs, collect, &found);
+    assert_true(slice_eq(buf_slice(&found), buf_slice(&expected)));
+    buf_free(&expected);
+    buf_free(&found);
+}
+
+static uint64_t freed_by_newest_snapshot(const struct world *w)
+{
+    struct fs_dry_run_result result;
+    struct omap *copy = omap_new();
+    omap_rollback(copy, omap_snapshot(w->fs.map));
+    struct fs_dry_run *run = fs_dry_run_new(&w->fs, copy, slice_of(&w->fs.newest.id, sizeof w->fs.newest.id));
+    while (!fs_dry_run_step(run, &result)) continue;
+    fs_dry_run_free(run);
+    omap_free(copy);
+    return result.freed;
+}
+
+static void test_a_striped_range_keeps_its_bounds_until_it_dies(void **state)
+{
+    uint64_t remnants = 0;
+    for (uint64_t seed = 0; seed < 20; seed++) {
+        struct world *w = new_world(true), *plain = new_world(false);
+        for (uint64_t step = 0; step < 150; step++) {
+            struct prng rng;
+            struct buf before = {0};
+            prng_seed(&rng, seed << 32 | step);
+            if (prng_chance(&rng, 20)) striped_below = w->entries;
+            fs_all_ranges(&w->fs, collect, &before);
+            change(w, rng);
+            change(plain, rng);
+            expect_whole_ranges(w, plain, &before);
+            buf_free(&before);
+            assert_false(world_damaged(w));
+            assert_int_equal(w->live_bytes - world_remnants(w), plain->live_bytes);
+            assert_int_equal(fs_snapshot_totals(&w->fs).retained, fs_snapshot_totals(&plain->fs).retained);
+            assert_int_equal(freed_by_newest_snapshot(w), freed_by_newest_snapshot(plain));
+        }
+        remnants += world_remnants(w);
+        world_free(w);
+        world_free(plain);
+    }
+    assert_true(remnants > 0);
+}
+
+static void test_the_check_finds_a_misplaced_remnant(void **state)
+{
+    static const uint8_t page[PAGE];
+    struct world *w = new_world(true);
+    struct key k;
+    struct slice row;
+    struct buf remnant = {0};
+    const struct fs_loc loc = world_log(w, slice_of(page, PAGE));
+    assert_int_equal(fs_write(&w->fs, &w->ctx, files[0], 0, false, slice_of(page, PAGE), loc, NULL, NULL), 0);
+    striped_below = w->entries;
+    assert_int_equal(fs_fallocate(&w->fs, &w->ctx, files[0], PUNCH, PAGE - 100, 100, NULL), 0);
+    world_check(w);
+    assert_true(omap_get(w->fs.map, fs__key_payload(&k, loc.index, loc.off + PAGE - 100), &row));
+    put_bytes(&remnant, row);
+    const uint32_t places[] = {0, loc.off + 1, loc.off + PAGE, 2 * PAGE};
+    for (size_t i = 0; i < sizeof places / sizeof *places; i++) {
+        const struct slice key = fs__key_payload(&k, loc.index, places[i]);
+        omap_put(w->fs.map, key, buf_slice(&remnant));
+        assert_true(world_damaged(w));
+        omap_del(w->fs.map, key);
+    }
+    assert_false(world_damaged(w));
+    striped_below = 0;
+    assert_true(world_damaged(w));
+    buf_free(&remnant);
+    world_free(w);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_striped_range_keeps_its_bounds_until_it_dies),
+        cmocka_unit_test(test_the_check_finds_a_misplaced_remnant),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
