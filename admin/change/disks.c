@@ -54,13 +54,18 @@ static uint64_t lacking_bytes(const struct change *c, bool counts_lost)
     const struct safety_view view = copies_view(c->in->facts);
     struct forecast_input in;
     const struct budget *b = &in.census.budget;
-    uint64_t bytes = 0;
+    uint64_t bytes = 0, lost = 0;
     safety_input(&view, &in);
     plan_set own = budget_find(b, c->intent.node);
-    for (plan_set set = 0; set <= b->all; set++)
-        if (!(set & own) && plan_count(set) < b->k) bytes += census_bytes(&in.census, set);
+    census_for_each(part, &in.census)
+    {
+        const unsigned copies = census_copies(&part, b->all);
+        if (copies && (part.members & own || copies >= b->k)) continue;
+        bytes += part.bytes;
+        lost += copies ? 0 : part.bytes;
+    }
     bytes = max_u64(bytes, status_or(c->in->node->missing_bytes, 0));
-    return plan_minus(bytes, counts_lost ? 0 : census_bytes(&in.census, 0));
+    return plan_minus(bytes, counts_lost ? 0 : lost);
 }
 
 static bool lacks_nothing(const struct change *c)

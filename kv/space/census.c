@@ -1,10 +1,36 @@
 /* census.c - see census.h. */
 #include "kv/space/census.h"
 
+bool census_next(const struct census *c, struct census_part *part)
+{
+    enum { SETTLED, FRESH }; /* Each further array has the number of its K. */
+    for (unsigned array = part->next / PLAN_SETS, set = part->next % PLAN_SETS; array <= BAND_K_MAX; array++, set = 0) {
+        const uint64_t *bytes = array == SETTLED ? c->settled
+                                : array == FRESH ? c->fresh
+                                                 : c->coded[array - BAND_K_MIN];
+        while (set <= c->budget.all && !bytes[set]) set++;
+        if (set > c->budget.all) continue;
+        *part = (struct census_part){.bytes = bytes[set],
+                                     .members = (plan_set)set,
+                                     .k = array < BAND_K_MIN ? 0 : array,
+                                     .is_fresh = array == FRESH,
+                                     .next = array * PLAN_SETS + set + 1};
+        return true;
+    }
+    return false;
+}
+
 uint64_t census_total(const struct census *c)
 {
     uint64_t total = 0;
-    for (unsigned set = 0; set <= c->budget.all; set++) total += census_bytes(c, set);
+    census_for_each(part, c) total += part.bytes;
+    return total;
+}
+
+uint64_t census_coded(const struct census *c)
+{
+    uint64_t total = 0;
+    census_for_each(part, c) total += part.k ? part.bytes : 0;
     return total;
 }
 
@@ -12,20 +38,20 @@ uint64_t census_total(const struct census *c)
 void census_count(const struct census *c, plan_set members, uint64_t bytes_by_copies[RAFT_PEERS_MAX + 1])
 {
     memset(bytes_by_copies, 0, (RAFT_PEERS_MAX + 1) * sizeof *bytes_by_copies);
-    for (plan_set set = 0; set <= c->budget.all; set++) {
-        unsigned copies = plan_count(set & members);
-        bytes_by_copies[copies] += c->settled[set];
-        bytes_by_copies[c->budget.k ? min_u64(copies, c->budget.k) : copies] += c->fresh[set];
+    census_for_each(part, c)
+    {
+        unsigned copies = census_copies(&part, members);
+        bytes_by_copies[part.is_fresh && c->budget.k ? min_u64(copies, c->budget.k) : copies] += part.bytes;
     }
 }
 
-void census_spread(struct census *c, uint64_t bytes, plan_set members, unsigned copies)
+void census_spread(uint64_t by_set[PLAN_SETS], uint64_t bytes, plan_set members, unsigned holders)
 {
     plan_set sets[PLAN_SETS];
     unsigned count = 0;
     for (plan_set set = 0; set <= members; set++)
-        if (!(set & ~members) && plan_count(set) == min_u64(copies, plan_count(members))) sets[count++] = set;
-    for (unsigned i = 0; i < count; i++) c->settled[sets[i]] += bytes / count + (i < bytes % count);
+        if (!(set & ~members) && plan_count(set) == min_u64(holders, plan_count(members))) sets[count++] = set;
+    for (unsigned i = 0; i < count; i++) by_set[sets[i]] += bytes / count + (i < bytes % count);
 }
 
 /* ---- the encoding ---- */
@@ -101,6 +127,35 @@ static void get_sets(struct reader *in, unsigned nmembers, uint64_t bytes[PLAN_S
     }
 }
 
+/* Releases up to 0.10.0 know only copies. Coded data fails exactly like data whose equivalent copies are on every
+ * choice of its holders, so each choice gets at least one byte. */
+static void put_settled_as_copies(struct buf *out, const struct census *c)
+{
+    uint64_t bytes[PLAN_SETS];
+    memcpy(bytes, c->settled, sizeof bytes);
+    census_for_each(part, c)
+    {
+        if (!part.k) continue;
+        census_spread(bytes, max_u64(part.bytes, PLAN_SETS), part.members, census_copies(&part, part.members));
+    }
+    put_sets(out, bytes);
+}
+
+static void put_parity(struct buf *out, const struct census *c)
+{
+    kv_parity_encode(c->budget.settings.parity, out);
+    put_sets(out, c->settled);
+    for (unsigned k = BAND_K_MIN; k <= BAND_K_MAX; k++) put_sets(out, c->coded[k - BAND_K_MIN]);
+}
+
+static void get_parity(struct reader *in, struct census *c)
+{
+    c->budget.settings.parity = kv_parity_decode(in);
+    memset(c->settled, 0, sizeof c->settled);
+    get_sets(in, c->budget.nmembers, c->settled);
+    for (unsigned k = BAND_K_MIN; k <= BAND_K_MAX; k++) get_sets(in, c->budget.nmembers, census_sets(c, k));
+}
+
 void census_encode(const struct census *c, struct buf *out)
 {
     const struct budget *b = &c->budget;
@@ -117,8 +172,9 @@ void census_encode(const struct census *c, struct buf *out)
     put_u64(out, c->promised.credit);
     put_u32(out, b->nmembers);
     for (unsigned m = 0; m < b->nmembers; m++) put_member(out, b, m);
-    put_sets(out, c->settled);
+    put_settled_as_copies(out, c);
     put_sets(out, c->fresh);
+    if (b->settings.parity.on || census_coded(c)) put_parity(out, c);
 }
 
 /* A later release may append fields. */
@@ -139,11 +195,12 @@ int census_decode(struct slice in, struct census *out)
     out->promised.in_flight = get_u64(&r);
     out->promised.credit = get_u64(&r);
     b->nmembers = get_u32(&r);
-    if (b->nmembers > RAFT_PEERS_MAX || kv_copies_problem(&b->settings)) return QE_FRAME;
+    if (b->nmembers > RAFT_PEERS_MAX) return QE_FRAME;
     for (unsigned m = 0; m < b->nmembers; m++) get_member(&r, b, m);
     get_sets(&r, b->nmembers, out->settled);
     get_sets(&r, b->nmembers, out->fresh);
-    if (r.bad) return QE_FRAME;
+    if (!r.bad && reader_left(&r)) get_parity(&r, out);
+    if (r.bad || kv_copies_problem(&b->settings)) return QE_FRAME;
     budget_derive(b);
     return 0;
 }

@@ -1,6 +1,7 @@
 /* forecast.c - see forecast.h. A change is applied to a copy of the input, which is then assessed like any other. */
 #include "kv/space/forecast.h"
 
+#include "kv/space/place_plan.h"
 #include "raft/log/margin.h"
 
 /* ---- assessing a state ---- */
@@ -176,20 +177,87 @@ static void change_members(struct forecast_input *in, const struct forecast_chan
     b->settings.recorded = budget_auto_copies(b); /* as the leader is going to do */
 }
 
-/* Gives each member the part of the data that rebalancing aims at. */
-static void assign_shares(struct budget *b, plan_set holders, uint64_t bytes)
+/* The readable data, in the form that it has after a change. */
+struct load {
+    uint64_t total, coded;
+    unsigned columns; /* of the coded part */
+};
+
+/* Returns how many of the holders get each band that has so many data columns, or copies if that is 0. */
+static unsigned width_on(const struct budget *b, plan_set holders, unsigned columns)
 {
-    uint64_t limit = budget_holds(b, holders);
-    double fill = bytes < limit ? (double)bytes / (double)limit : 1;
-    b->open_bytes = b->placing ? 0 : bytes;
-    plan_for_each(m, b->all)
+    return (unsigned)min_u64(columns ? columns + b->k - 1 : b->k, plan_count(holders));
+}
+
+/* No code grows while the members for it are out. */
+static struct load load_after(const struct census *before, plan_set sources, const struct budget *b, bool ages)
+{
+    struct load load = {.columns = budget_columns(b)};
+    unsigned widest = 0;
+    census_for_each(part, before)
     {
-        uint64_t share = b->placing && holders & plan_one(m) ? min_u64(budget_usable(b, m), limit) : 0;
-        b->transit[m] = 0;
-        b->assigned[m] = (uint64_t)((double)share * fill);
-        if (holders & plan_one(m))
-            budget_set_free(b, m, plan_minus(b->members[m].capacity, b->assigned[m] + b->open_bytes));
+        if (!census_copies(&part, sources)) continue;
+        load.total += part.bytes;
+        load.coded += part.k || ages ? part.bytes : 0;
+        widest = (unsigned)max_u64(widest, part.k);
     }
+    if (widest && band_equivalent(load.columns, plan_count(b->eligible & ~b->out)) < b->k)
+        load.columns = (unsigned)min_u64(load.columns, widest);
+    if (!load.columns) load.coded = 0;
+    return load;
+}
+
+/* Returns how much of the load fits. No member takes more than one copy or column of a band, so the rest has to fit
+ * without the largest member, without the two largest, and so on. */
+static uint64_t fitting_bytes(const struct budget *b, const uint64_t space[RAFT_PEERS_MAX], plan_set holders,
+                              struct load load)
+{
+    const unsigned copies = width_on(b, holders, 0), width = width_on(b, holders, load.columns);
+    uint64_t fitting = copies ? load.total : 0;
+    for (unsigned omitted = 0; holders && omitted < width; omitted++) {
+        uint64_t sum = 0, needed = (load.total - load.coded) * plan_minus(copies, omitted) +
+                                   plan_share(load.coded, load.columns) * (width - omitted);
+        unsigned largest = plan_first(holders);
+        plan_for_each(m, holders)
+        {
+            sum += space[m];
+            largest = space[m] > space[largest] ? m : largest;
+        }
+        const double part = sum < needed ? (double)sum / (double)needed : 1;
+        if (part < 1) fitting = min_u64(fitting, (uint64_t)((double)load.total * part));
+        holders &= (plan_set)~plan_one(largest);
+    }
+    return fitting;
+}
+
+/* Gives each holder the part of this data that rebalancing aims at. */
+static void add_shares(struct budget *b, plan_set holders, uint64_t live, unsigned columns)
+{
+    uint64_t room[RAFT_PEERS_MAX] = {0}, bytes = plan_share(live, columns);
+    plan_for_each(m, holders) room[m] = budget_room(b, m);
+    uint64_t limit = budget_bound(room, holders, width_on(b, holders, columns));
+    double fill = bytes < limit ? (double)bytes / (double)limit : 1;
+    plan_for_each(m, holders) b->assigned[m] += (uint64_t)((double)min_u64(room[m], limit) * fill);
+}
+
+static void assign_shares(struct budget *b, plan_set holders, struct load load)
+{
+    b->open_bytes = b->placing ? 0 : load.total;
+    plan_for_each(m, b->all) b->transit[m] = b->assigned[m] = 0;
+    if (b->placing) {
+        add_shares(b, holders, load.coded, load.columns);
+        add_shares(b, holders, load.total - load.coded, 0);
+    }
+    plan_for_each(m, holders) budget_set_free(b, m, plan_minus(b->members[m].capacity, b->assigned[m] + b->open_bytes));
+}
+
+static bool changes_code(const struct census *before, unsigned columns)
+{
+    census_for_each(part, before)
+    {
+        if (part.k && part.k != columns) return true;
+    }
+    return false;
 }
 
 /* Returns the positions that these members of `before` have in `b`. */
@@ -205,13 +273,19 @@ static plan_set same_members(const struct budget *before, plan_set members, cons
 static bool fits_in_place(const struct census *before, const struct budget *b)
 {
     plan_set holders = b->eligible & ~b->out;
-    uint64_t room[RAFT_PEERS_MAX] = {0}, copies = min_u64(b->k, plan_count(holders));
+    uint64_t room[RAFT_PEERS_MAX] = {0};
     plan_for_each(m, holders) room[m] = budget_usable(b, m);
-    for (plan_set set = 1; set <= before->budget.all; set++)
-        plan_for_each(m, same_members(&before->budget, set, b)) room[m] -= min_u64(room[m], census_bytes(before, set));
-    for (plan_set set = 1; set <= before->budget.all; set++) {
-        plan_set keepers = same_members(&before->budget, set, b) & holders;
-        uint64_t bytes = census_bytes(before, set), missing = bytes * plan_minus(copies, plan_count(keepers));
+    census_for_each(part, before)
+    {
+        const uint64_t bytes = plan_share(part.bytes, part.k);
+        plan_for_each(m, same_members(&before->budget, part.members, b)) room[m] -= min_u64(room[m], bytes);
+    }
+    census_for_each(part, before)
+    {
+        if (!census_copies(&part, part.members)) continue;
+        plan_set keepers = same_members(&before->budget, part.members, b) & holders;
+        uint64_t bytes = plan_share(part.bytes, part.k);
+        uint64_t missing = bytes * plan_minus(width_on(b, holders, part.k), plan_count(keepers));
         plan_for_each(m, holders & ~keepers)
         {
             uint64_t taken = min_u64(min_u64(missing, bytes), room[m]);
@@ -239,8 +313,10 @@ static uint64_t kept_while_absent(const struct budget *old, uint64_t id, uint64_
 
 /* An absent member counts with the data that it has to keep anyway, and with more only on the evidence of a report.
  * A member that is out counts if the change adds a copy that only it can take. */
-static struct excess excess_after(const struct budget *old, const struct budget *b, uint64_t total, uint64_t resized_id)
+static struct excess excess_after(const struct budget *old, const struct budget *b, struct load load,
+                                  uint64_t resized_id)
 {
+    const uint64_t total = load.total;
     uint64_t space[RAFT_PEERS_MAX] = {0};
     plan_set holders = b->eligible & ~b->out, unknown = 0;
     if (b->k > old->k && b->k > plan_count(holders)) holders = b->eligible;
@@ -251,7 +327,7 @@ static struct excess excess_after(const struct budget *old, const struct budget 
         if (!b->members[m].disk_bytes && space[m] < total) unknown |= plan_one(m);
     }
     if (unknown & b->reachable) return (struct excess){0}; /* A successor that is yet to be chosen may have any size. */
-    uint64_t bytes = plan_minus(total, budget_bound(space, holders, (unsigned)min_u64(b->k, plan_count(holders))));
+    uint64_t bytes = total - fitting_bytes(b, space, holders, load);
     if (!bytes || !holders) return (struct excess){.bytes = bytes};
     plan_set suspects = plan_prefer(holders, unknown);
     unsigned smallest = plan_first(suspects);
@@ -259,18 +335,21 @@ static struct excess excess_after(const struct budget *old, const struct budget 
     return (struct excess){bytes, b->members[smallest].id, unknown != 0};
 }
 
-/* Places the data anew. The excess gets one copy less. */
-static void settle(struct census *c, uint64_t readable, uint64_t unreadable, uint64_t excess)
+/* Places the data anew. The excess gets one column or copy less. */
+static void settle(struct census *c, struct load load, uint64_t unreadable, uint64_t excess)
 {
     struct budget *b = &c->budget;
     plan_set holders = b->eligible & ~b->out;
-    unsigned copies = (unsigned)min_u64(b->k, plan_count(holders));
-    assign_shares(b, holders, readable);
-    memset(c->settled, 0, sizeof c->settled);
-    memset(c->fresh, 0, sizeof c->fresh);
-    c->settled[0] = unreadable;
-    census_spread(c, readable - excess, holders, copies);
-    census_spread(c, excess, holders, copies ? copies - 1 : 0);
+    const struct census_part parts[] = {{.bytes = load.coded, .k = load.columns}, {.bytes = load.total - load.coded}};
+    assign_shares(b, holders, load);
+    *c = (struct census){.budget = *b, .promised = c->promised, .settled[0] = unreadable};
+    for (const struct census_part *part = parts; part < parts + sizeof parts / sizeof *parts; part++) {
+        const unsigned width = width_on(b, holders, part->k);
+        const uint64_t lacking = min_u64(excess, part->bytes);
+        census_spread(census_sets(c, part->k), part->bytes - lacking, holders, width);
+        census_spread(census_sets(c, part->k), lacking, holders, width ? width - 1 : 0);
+        excess -= lacking;
+    }
 }
 
 /* A member that fetches bands leaves its last segments to new writes. Those are held against it only as far as it is
@@ -289,23 +368,38 @@ static struct budget without_last_segments(const struct budget *b, plan_set fetc
     return result;
 }
 
-static struct excess apply(struct forecast_input *in, const struct census *before, const struct forecast_change *change)
+static struct excess apply(struct forecast_input *in, const struct census *before, const struct forecast_change *change,
+                           struct load *load)
 {
-    const struct budget *b = &in->census.budget;
-    uint64_t total = census_total(&in->census), by_copies[RAFT_PEERS_MAX + 1];
-    plan_set wiped = change->disk.loses_data ? budget_find(b, change->disk.member) : 0;
-    unsigned k = b->k;
-    census_count(&in->census, b->reachable & ~wiped, by_copies);
+    const struct budget *old = &before->budget, *b = &in->census.budget;
+    const uint64_t total = census_total(before);
+    plan_set wiped = change->disk.loses_data ? budget_find(old, change->disk.member) : 0;
     change_members(in, change);
-    bool moves_data = change->leave || change->join.id || change->disk.member || b->k != k;
-    plan_set fetching = b->k > k && b->has_bands ? b->all : 0;
-    if (change->leave && !budget_find(&before->budget, change->join.id)) fetching |= budget_find(b, change->join.id);
+    *load = load_after(before, old->reachable & ~wiped, b, change->ages);
+    bool recodes = change->ages || changes_code(before, load->columns);
+    bool moves_data =
+        change->leave || change->join.id || change->disk.member || b->k != old->k || (change->settings && recodes);
+    if (!moves_data) return (struct excess){0};
+    plan_set fetching = (b->k > old->k && b->has_bands) || recodes ? b->all : 0;
+    if (change->leave && !budget_find(old, change->join.id)) fetching |= budget_find(b, change->join.id);
     const struct budget tight = without_last_segments(b, fetching, total);
-    bool fits = !moves_data || (change->leave && !change->disk.member && fits_in_place(before, &tight));
-    struct excess excess = {0};
-    if (!fits) excess = excess_after(&before->budget, &tight, total - by_copies[0], change->disk.member);
-    if (moves_data) settle(&in->census, total - by_copies[0], by_copies[0], excess.bytes);
+    bool fits = change->leave && !change->disk.member && !recodes && fits_in_place(before, &tight);
+    const struct excess excess = fits ? (struct excess){0} : excess_after(old, &tight, *load, change->disk.member);
+    settle(&in->census, *load, total - load->total, excess.bytes);
     return excess;
+}
+
+static void describe_code(const struct census *c, unsigned columns, struct forecast *f)
+{
+    const struct budget *b = &c->budget;
+    f->columns = columns;
+    f->coded_bytes = census_coded(c);
+    f->limit_bytes = columns ? budget_holds_coded(b, b->eligible, columns) : budget_holds(b, b->eligible);
+    census_for_each(part, c)
+    {
+        const unsigned holders = part.is_fresh ? width_on(b, part.members, 0) : plan_count(part.members);
+        f->stored_bytes += plan_share(part.bytes, part.k) * holders;
+    }
 }
 
 struct forecast forecast_of(const struct forecast_input *in, const struct forecast_change *change)
@@ -313,12 +407,14 @@ struct forecast forecast_of(const struct forecast_input *in, const struct foreca
     static const struct forecast_change none;
     const struct budget *before = &in->census.budget;
     struct forecast_input after = *in;
+    struct load load;
     plan_set stopped = 0;
     if (!change) change = &none;
-    const struct excess excess = apply(&after, &in->census, change);
+    const struct excess excess = apply(&after, &in->census, change, &load);
     for (unsigned i = 0; i < RAFT_PEERS_MAX; i++) stopped |= budget_find(&after.census.budget, change->stop[i]);
     struct forecast f = assess(&after, stopped);
     f.survives = count_survived(&after, stopped);
+    describe_code(&after.census, load.columns, &f);
     f.excess_bytes = excess.bytes;
     f.too_small = excess.member;
     f.too_small_is_unknown = excess.is_unknown;

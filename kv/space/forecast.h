@@ -36,6 +36,7 @@ struct forecast_change {
         bool ends_fault;                     /* The member's only faulty disk is given up. */
     } disk;
     const struct kv_copies *settings;
+    bool ages; /* All data becomes old enough for parity. Otherwise only the data that is coded now counts as old. */
 };
 
 /* The first of these that applies. */
@@ -57,13 +58,17 @@ struct forecast {
     bool quorum, writes;
     unsigned voters, storage_members;
     unsigned copies;   /* the target */
+    unsigned columns;  /* the K of old data, or 0 for copies */
     unsigned survives; /* Any so many further members can stop without a fault. */
     uint64_t bytes_by_copies[RAFT_PEERS_MAX + 1];
     uint64_t size_bytes, avail_bytes; /* see budget_df() */
-    uint64_t excess_bytes;            /* data that does not fit in `copies` copies, so that the change cannot finish */
-    uint64_t too_small;               /* with an excess: the member that is most short of space */
-    bool too_small_is_unknown;        /* It is absent, and the leader has no report of its size. */
-    uint64_t displaced_bytes;         /* data that no longer fits on the member whose disk goes */
+    uint64_t coded_bytes;
+    uint64_t stored_bytes;     /* on all disks together */
+    uint64_t limit_bytes;      /* the most data that fits, if all of it is old */
+    uint64_t excess_bytes;     /* data that does not fit in `copies` copies, so that the change cannot finish */
+    uint64_t too_small;        /* with an excess: the member that is most short of space */
+    bool too_small_is_unknown; /* It is absent, and the leader has no report of its size. */
+    uint64_t displaced_bytes;  /* data that no longer fits on the member whose disk goes */
 };
 
 /* `change` may be NULL. */

@@ -21,10 +21,12 @@ static plan_set held_by(const struct plan *p, const struct plan_band *b)
  * If no copy is whole, the keepers still have the remaining parts, or a disk that may come back. */
 static plan_set last_copies(const struct plan *p, const struct plan_band *b)
 {
-    plan_set trusted = plan_copies(p, b) & p->budget.complete, result = plan_count(b->holders) == 1 ? b->holders : 0;
-    if (plan_count(trusted) > 1) return result;
-    if (trusted) return result | trusted;
-    return result | (!b->proven ? p->budget.all : b->copies ? b->copies : b->keepers);
+    plan_set trusted = plan_copies(p, b) & p->budget.complete;
+    plan_set result = band_equivalent(b->k, plan_count(b->holders)) <= 1 ? b->holders : 0;
+    plan_for_each(m, trusted) result |= plan_equivalent(b, trusted & ~plan_one(m)) ? 0 : plan_one(m);
+    if (plan_equivalent(b, trusted)) return result;
+    if (!b->proven) return p->budget.all;
+    return result | b->copies | (plan_equivalent(b, b->copies) ? 0 : b->keepers);
 }
 
 /* Returns how much of the band its excused holders lack. Each reports only its total, which `lost` spreads over its
@@ -38,7 +40,7 @@ static uint64_t take_lost(const struct plan *p, const struct plan_band *b, uint6
         if (p->in->members[m].lost_bytes) bytes = min_u64(bytes, lost[m]);
     }
     plan_for_each(m, excused) lost[m] -= min_u64(lost[m], bytes);
-    return bytes;
+    return b->k ? min_u64(bytes * b->k, plan_live(b)) : bytes;
 }
 
 /* Data that gets no holders is lost if a complete member reports it, because that one has asked all others. */
@@ -49,10 +51,29 @@ static uint64_t lost_everywhere(const struct plan *p)
     return p->in->nbands && p->budget.k ? 0 : bytes;
 }
 
+/* While a column moves, two members have it. The census names the one that is more certain to serve it. */
+static plan_set one_for_each_column(const struct plan *p, const struct plan_band *b, plan_set members)
+{
+    plan_set by_column[RAFT_PEERS_MAX] = {0}, result = 0;
+    if (!b->kept_k) return members;
+    plan_for_each(m, members)
+    {
+        if (b->columns[m] < RAFT_PEERS_MAX) by_column[b->columns[m]] |= plan_one(m);
+    }
+    for (unsigned column = 0; column < RAFT_PEERS_MAX; column++) {
+        plan_set best = plan_prefer(plan_prefer(by_column[column], p->budget.reachable), p->budget.complete);
+        if (best) result |= plan_one(plan_first(plan_prefer(best, b->holders)));
+    }
+    return result;
+}
+
 static void count_band(const struct plan *p, const struct plan_band *b, uint64_t lost, struct census *out)
 {
-    (b->proven ? out->settled : out->fresh)[plan_copies(p, b) & ~b->retracting & ~p->in->disowning] += b->bytes - lost;
-    out->settled[b->proven ? b->confirmed & ~b->excused : 0] += lost;
+    uint64_t *settled = census_sets(out, b->kept_k);
+    plan_set members = plan_copies(p, b) & ~b->retracting & ~p->in->disowning;
+    plan_set intact = b->proven ? b->copies & b->confirmed & ~b->excused : 0;
+    (b->proven ? settled : out->fresh)[one_for_each_column(p, b, members)] += plan_live(b) - lost;
+    settled[one_for_each_column(p, b, intact)] += lost;
 }
 
 static struct plan_band open_range(const struct plan_input *in)
@@ -91,8 +112,12 @@ static void describe_copies(const struct plan *p, struct kv_copies_status *out)
 
 static void describe_band(const struct plan *p, const struct plan_band *b, struct kv_copies_status *out)
 {
-    plan_for_each(m, held_by(p, b)) out->members[m].held_bytes += b->bytes;
-    plan_for_each(m, last_copies(p, b)) out->members[m].last_copy_bytes += b->bytes;
+    const uint64_t live = plan_live(b), kept = plan_share(live, b->kept_k);
+    plan_for_each(m, held_by(p, b)) out->members[m].held_bytes += b->holders & plan_one(m) ? b->bytes : kept;
+    plan_for_each(m, last_copies(p, b)) out->members[m].last_copy_bytes += live;
+    if (!b->kept_k) return;
+    out->parity.coded_bytes += live;
+    out->parity.saved_bytes += plan_minus(live * plan_equivalent(b, b->keepers), kept * plan_count(b->keepers));
 }
 
 static void describe_member(const struct plan *p, unsigned m, struct kv_member_copies *out)
@@ -128,6 +153,8 @@ void plan_describe(const struct plan *p, struct kv_copies_status *out)
                                      .bands = in->nbands,
                                      .stuck = obstacle_of(p),
                                      .nmembers = in->nmembers};
+    out->parity = (struct kv_parity_status){
+        .columns = budget_columns(&p->budget), .pending_bytes = p->recoding_bytes, .stuck = p->recoding_stuck};
     describe_copies(p, out);
     for (size_t i = 0; i < in->nbands; i++) describe_band(p, &in->bands[i], out);
     describe_band(p, &open, out);

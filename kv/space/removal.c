@@ -3,7 +3,7 @@
 
 struct evidence {
     struct forecast_input in;
-    struct forecast after;
+    const struct forecast *after;
     const struct kv_copies_status *status;
     const struct kv_member_copies *member;
     plan_set leaver;
@@ -50,8 +50,10 @@ static uint64_t fresh_relied_on(const struct evidence *e, plan_set others, unsig
 static uint64_t relied_on(const struct evidence *e, unsigned copies)
 {
     uint64_t bytes = fresh_relied_on(e, e->others, copies);
-    for (plan_set set = 0; set <= e->in.census.budget.all; set++)
-        if (set & e->leaver && plan_count(set & e->others) < copies) bytes += e->in.census.settled[set];
+    census_for_each(part, &e->in.census)
+    {
+        if (!part.is_fresh && part.members & e->leaver && census_copies(&part, e->others) < copies) bytes += part.bytes;
+    }
     return bytes;
 }
 
@@ -60,22 +62,29 @@ static bool shares_with_absent(const struct evidence *e)
 {
     const struct budget *b = &e->in.census.budget;
     plan_set absent = b->eligible & ~b->reachable & ~b->out & ~e->leaver;
-    for (plan_set set = 0; set <= b->all; set++)
-        if (set & e->leaver && set & absent && e->in.census.settled[set]) return true;
+    census_for_each(part, &e->in.census)
+    {
+        if (!part.is_fresh && part.members & e->leaver && part.members & absent) return true;
+    }
     return false;
+}
+
+static bool lacks_takers(const struct evidence *e, unsigned copies)
+{
+    return band_equivalent(e->after->coded_bytes ? e->after->columns : 0, e->takers) < copies;
 }
 
 static enum kv_stuck shortage_after(const struct evidence *e, unsigned copies)
 {
-    if (e->takers < copies) return KV_STUCK_MEMBERS;
-    return e->after.excess_bytes ? KV_STUCK_SPACE : KV_STUCK_NOT;
+    if (lacks_takers(e, copies)) return KV_STUCK_MEMBERS;
+    return e->after->excess_bytes ? KV_STUCK_SPACE : KV_STUCK_NOT;
 }
 
 static enum kv_stuck obstacle_to(const struct evidence *e, unsigned copies)
 {
     bool lacks_disk = e->in.census.budget.degraded & e->leaver;
     if (lacks_disk && e->member->last_copy_bytes && e->status->bytes_by_copies[0]) return KV_STUCK_SOURCE;
-    if (shares_with_absent(e) && e->takers < copies) return KV_STUCK_MEMBERS;
+    if (shares_with_absent(e) && lacks_takers(e, copies)) return KV_STUCK_MEMBERS;
     return relied_on(e, copies) ? shortage_after(e, copies) : KV_STUCK_NOT;
 }
 
@@ -89,9 +98,12 @@ static struct removal verdict(uint64_t bytes, enum kv_stuck obstacle)
 static uint64_t out_of_reach(const struct evidence *e)
 {
     const struct census *c = &e->in.census;
-    uint64_t bytes = e->status->stuck >= KV_STUCK_SOURCE ? c->settled[0] : 0;
-    for (plan_set set = 1; set <= c->budget.all; set++)
-        if (!(set & c->budget.reachable)) bytes += c->settled[set];
+    uint64_t bytes = 0;
+    census_for_each(part, c)
+    {
+        bool may_return = census_copies(&part, part.members) || e->status->stuck >= KV_STUCK_SOURCE;
+        if (!part.is_fresh && may_return && !census_copies(&part, c->budget.reachable)) bytes += part.bytes;
+    }
     return bytes;
 }
 
@@ -108,7 +120,7 @@ static bool awaits_report(const struct evidence *e)
 static bool repair_advances(const struct evidence *e)
 {
     enum kv_stuck stuck = e->status->stuck;
-    if (stuck < KV_STUCK_SOURCE && !shortage_after(e, e->after.copies)) stuck = KV_STUCK_NOT;
+    if (stuck < KV_STUCK_SOURCE && !shortage_after(e, e->after->copies)) stuck = KV_STUCK_NOT;
     return (e->status->moving_bytes && !stuck) || awaits_report(e);
 }
 
@@ -117,8 +129,10 @@ static uint64_t under_repair(const struct evidence *e)
 {
     uint64_t bytes = 0;
     if (!repair_advances(e) && !e->status->stuck) return 0;
-    for (plan_set set = 0; set <= e->in.census.budget.all; set++)
-        if (plan_count(set & e->others) < e->after.copies) bytes += e->in.census.settled[set];
+    census_for_each(part, &e->in.census)
+    {
+        if (!part.is_fresh && census_copies(&part, e->others) < e->after->copies) bytes += part.bytes;
+    }
     return bytes;
 }
 
@@ -129,9 +143,9 @@ static struct removal judge_bands(const struct evidence *e)
     uint64_t held = max_u64(e->member->held_bytes, e->member->last_copy_bytes);
     if (e->is_estimated) return verdict(held, KV_STUCK_NOT);
     if (out_of_reach(e)) return verdict(max_u64(held, out_of_reach(e)), KV_STUCK_SOURCE);
-    uint64_t lacking = max_u64(relied_on(e, e->after.copies), under_repair(e));
-    enum kv_stuck obstacle = obstacle_to(e, e->after.copies);
-    if (!obstacle && lacking && !repair_advances(e)) obstacle = shortage_after(e, e->after.copies);
+    uint64_t lacking = max_u64(relied_on(e, e->after->copies), under_repair(e));
+    enum kv_stuck obstacle = obstacle_to(e, e->after->copies);
+    if (!obstacle && lacking && !repair_advances(e)) obstacle = shortage_after(e, e->after->copies);
     return verdict(max_u64(held, lacking), obstacle);
 }
 
@@ -139,9 +153,9 @@ static struct removal judge_bands(const struct evidence *e)
  * puts the data into bands, which has it verified. */
 static struct removal judge_full_copies(const struct evidence *e)
 {
-    if (e->after.copies == 1 && !e->is_fenced && !e->is_estimated)
+    if (e->after->copies == 1 && !e->is_fenced && !e->is_estimated)
         return verdict(census_total(&e->in.census), obstacle_to(e, 1));
-    unsigned copies = e->after.copies;
+    unsigned copies = e->after->copies;
     return verdict(relied_on(e, copies), obstacle_to(e, copies));
 }
 
@@ -162,7 +176,7 @@ static struct removal judge_backlogs(const struct evidence *e, const struct safe
     plan_set lagging = 0;
     for (const struct safety_member *m = v->members; m < v->members + v->nmembers; m++)
         if (!has_stored(m, since)) lagging |= budget_find(b, m->id) & e->others;
-    struct removal r = verdict(lagging ? fresh_relied_on(e, e->others & ~lagging, e->after.copies) : 0, KV_STUCK_NOT);
+    struct removal r = verdict(lagging ? fresh_relied_on(e, e->others & ~lagging, e->after->copies) : 0, KV_STUCK_NOT);
     if (r.bytes) r.lagging = b->members[plan_first(plan_prefer(lagging, ~b->witnesses))].id;
     return r;
 }
@@ -176,9 +190,10 @@ struct removal removal_judge(const struct safety_view *v, const struct forecast_
     e.member = kv_copies_member(e.status, seen->id);
     if (!e.member) return (struct removal){.step = DRAIN_DONE};
     safety_input(v, &e.in);
-    e.after = forecast_of(&e.in, change);
+    const struct forecast after = forecast_of(&e.in, change);
+    e.after = &after;
     uint32_t min = change->settings ? change->settings->min : b->settings.min;
-    if (!e.member->witness && e.after.storage_members < min) return (struct removal){.step = DRAIN_TOO_FEW};
+    if (!e.member->witness && after.storage_members < min) return (struct removal){.step = DRAIN_TOO_FEW};
     /* The repair that follows the removal of a dead member uses the same sources as a drain. */
     if (!e.member->reachable && !seen->status)
         return (struct removal){.step = e.status->placing && e.member->last_copy_bytes ? DRAIN_STRANDED : DRAIN_DONE};

@@ -202,7 +202,8 @@ static void estimate_census(const struct safety_view *v, struct census *out)
     for (unsigned n = 0; n <= RAFT_PEERS_MAX; n++) {
         bool needs_witness = (b->eligible & ~sources) || n > plan_count(sources & ~b->witnesses);
         plan_set members = needs_witness ? sources : sources & ~b->witnesses;
-        census_spread(out, copies->bytes_by_copies[n], n == 1 ? plan_prefer(members, with_last_copies) : members, n);
+        census_spread(out->settled, copies->bytes_by_copies[n],
+                      n == 1 ? plan_prefer(members, with_last_copies) : members, n);
     }
     if (!v->leader->copies) out->fresh[b->all] = status_or(v->leader->bytes, 0);
     if (!copies->placing) b->open_bytes = census_total(out);

@@ -90,10 +90,7 @@ struct removal {
 /* Every member keeps a band that has never settled, and a removal needs a majority that has all of that. */
 static bool is_at_risk(const struct removal *r)
 {
-    struct band_members copies = band_copies(&r->band);
-    for (uint32_t i = 0; i < copies.n; i++)
-        if (band_has(&r->remaining, copies.ids[i])) return false;
-    return r->band.keepers.n > 0;
+    return r->band.keepers.n && !band_copies_among(&r->band, &r->remaining);
 }
 
 static uint32_t lost_by_removal(void *removal, struct fs_loc loc, uint32_t len)

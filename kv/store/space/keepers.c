@@ -21,7 +21,10 @@ static bool find_placed_band(struct sampling *s, uint64_t index)
 
 /* Returns the members that can serve a read of the band from their own disks. A member that has only a part of each
  * range must not be among them. */
-static struct band_members local_readers(const struct band *b) { return band_copies(b); }
+static struct band_members local_readers(const struct band *b)
+{
+    return b->kept_code.k ? (struct band_members){0} : band_copies(b);
+}
 
 static void count_sample(void *sampling, const struct fs_piece *piece)
 {

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/format.h"
+#include "base/locality.h"
 #include "kv/store/space/copies.h"
 #include "kv/store/query.h"
 
@@ -27,7 +28,7 @@ static uint64_t apply(struct kv_op op)
     seq++;
     kv__batch_add(&batch, &(struct kv__record){.session = session, .seq = seq, .floor = seq, .op = buf_slice(&bytes)});
     kv__batch_stamp(&batch, 1, 0);
-    kv__batch_set_version(&batch, LEVEL_0_4);
+    kv__batch_set_version(&batch, LEVEL_0_11);
     apply_entry(batch.blob);
     kv__batch_free(&batch);
     buf_free(&bytes);
@@ -66,16 +67,23 @@ static struct band_members members(const char *ids)
     return set;
 }
 
-/* Makes the open range a band. */
-static void assign(const char *holders, const char *confirmed)
+/* Applies an assignment, and the confirmations of these members. */
+static void confirm(struct kv_op assignment, const char *confirmed)
 {
-    struct band_members set = members(holders);
-    struct band_claim claim = {.last = store->local.applied, .holding = BAND_COMPLETE};
+    const struct band_claim claim = {
+        .last = assignment.off2, .generation = apply(assignment), .holding = BAND_COMPLETE};
     struct buf claims = {0};
-    claim.generation = apply(kv_op_band_assign(kv__bands_open_first(store), claim.last, &set, claim.last));
     band_claim_encode(&claim, &claims);
     for (; *confirmed; confirmed++) apply(kv_op_band_confirm((uint64_t)(*confirmed - '0'), buf_slice(&claims)));
     buf_free(&claims);
+}
+
+/* Makes the open range a band. */
+static void assign(const char *holders, const char *confirmed)
+{
+    const struct band_members set = members(holders);
+    const uint64_t last = store->local.applied;
+    confirm(kv_op_band_assign(kv__bands_open_first(store), last, &set, last), confirmed);
 }
 
 /* Appends the records of all pages to `text`, and returns the number of pages. */
@@ -168,6 +176,29 @@ static void a_long_list_has_pages_and_a_bad_position_is_refused(void **state)
     buf_free(&expected);
 }
 
+static void coded_data_needs_k_members_and_is_local_to_none(void **state)
+{
+    const struct band_members holders = members("123");
+    char name[LOCALITY_NAME_BYTES];
+    struct kv__result res = {0};
+    struct locality locality;
+    struct fs_attr file;
+    struct band band;
+    write_key(KV_PUT, "f");
+    assign("12", "12");
+    assert_true(kv__band_from(store->map, 0, &band));
+    confirm(kv_op_band_code(band.first, band.last, &holders, 2, store->local.applied), "123");
+    assert_at_risk("13", "");
+    assert_at_risk("14", "f:1000 ");
+
+    assert_int_equal(fs_walk(&store->fs, slice_str("f"), &file), 0);
+    locality_name(name, 0, FILE_BYTES);
+    kv__query(store, &(struct kv_op){.code = KV_GETXATTR, .ino = file.ino, .name = slice_str(name)}, NULL, &res);
+    assert_true(locality_decode(res.reply.data, &locality));
+    assert_true(locality.everywhere == 0 && locality.count == 0);
+    kv__result_free(&res);
+}
+
 static void a_fork_voids_confirmations_and_tells_which_entries_are_shared(void **state)
 {
     const struct kv_fork written = {
@@ -251,6 +282,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(only_data_without_a_remaining_copy_is_listed),
+        TEST(coded_data_needs_k_members_and_is_local_to_none),
         TEST(exactly_the_snapshots_that_show_the_data_are_listed),
         TEST(a_long_list_has_pages_and_a_bad_position_is_refused),
         TEST(a_fork_voids_confirmations_and_tells_which_entries_are_shared),

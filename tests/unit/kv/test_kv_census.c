@@ -1,0 +1,187 @@
+/* The census and the forecast for coded bands. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#include "kv/space/forecast.h"
+#include "kv/space/place_plan.h"
+
+#define GIB (UINT64_C(1) << 30)
+enum { A = 1, B = 2, C = 4, D = 8, E = 16, F = 32 };
+
+static struct plan_band bands[2];
+static struct plan_input in;
+static struct kv_copies_status status;
+static struct forecast_input view;
+
+/* Each character of `columns` is the column of a member with 100 GiB, or '-'. The cluster has three copies. */
+static void begin(unsigned k, const char *columns, uint64_t live)
+{
+    struct plan_band *b = bands;
+    in = (struct plan_input){.bands = bands, .nbands = 1, .open_first = 3, .segment_bytes = MIB, .band_bytes_max = MIB};
+    in.settings = (struct kv_copies){.copies = 3, .min = 1, .out_after_s = 1, .parity.on = true};
+    *b = (struct plan_band){.bytes = plan_share(live, k), .coded_live = live, .proven = true, .settled = true};
+    b->k = b->kept_k = (uint8_t)k;
+    for (unsigned m = 0; columns[m]; m = ++in.nmembers) {
+        struct plan_member *member = &in.members[m];
+        *member =
+            (struct plan_member){.id = m + 1, .voter = true, .reachable = true, .present = true, .complete = true};
+        member->capacity = member->disk_bytes = member->free_bytes = 100 * GIB;
+        b->columns[m] = columns[m] == '-' ? UINT8_MAX : (uint8_t)(columns[m] - '0');
+        b->holders |= columns[m] == '-' ? 0 : plan_one(m);
+    }
+    b->confirmed = b->keepers = b->copies = b->holders;
+}
+
+static void stop(plan_set members)
+{
+    plan_for_each(m, members) in.members[m].reachable = in.members[m].present = in.members[m].complete = false;
+}
+
+/* Release 0.10.0 reads the shortest prefix that is a whole census. */
+static void survey(bool as_old_release)
+{
+    struct plan plan;
+    struct buf wire = {0};
+    plan_survey(&plan, &in);
+    plan_describe(&plan, &status);
+    plan_census(&plan, &view.census);
+    census_encode(&view.census, &wire);
+    for (size_t n = as_old_release ? 0 : wire.n; census_decode(slice_of(wire.p, n), &view.census); n++)
+        assert_true(n < wire.n);
+    view.serving = view.working = view.census.budget.reachable;
+    buf_free(&wire);
+}
+
+static uint64_t unreadable_on(plan_set members)
+{
+    uint64_t by_copies[RAFT_PEERS_MAX + 1];
+    census_count(&view.census, members, by_copies);
+    return by_copies[0];
+}
+
+static plan_set with_last_copies(void)
+{
+    plan_set members = 0;
+    survey(false);
+    for (unsigned m = 0; m < in.nmembers; m++) members |= status.members[m].last_copy_bytes ? plan_one(m) : 0;
+    return members;
+}
+
+static struct forecast after(struct forecast_change change)
+{
+    survey(false);
+    return forecast_of(&view, &change);
+}
+
+static uint64_t gib(uint64_t bytes) { return (bytes + GIB / 2) / GIB; }
+
+static void any_k_columns_suffice_for_every_release(void **state)
+{
+    for (unsigned k = BAND_K_MIN; k <= BAND_K_MAX; k++) {
+        begin(k, "012345---", 1);
+        survey(false);
+        for (plan_set set = 0; set <= view.serving; set++)
+            assert_int_equal(unreadable_on(set), plan_count(set & bands->holders) < k);
+        survey(true);
+        assert_int_equal(census_coded(&view.census), 0);
+        for (plan_set set = 0; set <= view.serving; set++)
+            assert_int_equal(unreadable_on(set) > 0, plan_count(set & bands->holders) < k);
+    }
+}
+
+static void a_moving_column_counts_once(void **state)
+{
+    for (int is_old = 0; is_old < 2; is_old++) {
+        begin(3, "012340", GIB);
+        bands->holders &= (plan_set)~A;
+        bands->keepers &= (plan_set)~F;
+        survey(is_old);
+        assert_int_equal(status.bytes_by_copies[3], GIB);
+        assert_true(unreadable_on(A | B | F));
+        stop(F);
+        survey(is_old);
+        assert_false(unreadable_on(A | B | C));
+    }
+}
+
+static void a_new_code_counts_only_once_it_has_settled(void **state)
+{
+    begin(2, "0123-", 6 * GIB);
+    bands->k = 3;
+    bands->bytes = 2 * GIB;
+    bands->confirmed = E;
+    bands->holders |= E;
+    survey(false);
+    assert_int_equal(unreadable_on(A | B), 0);
+    assert_int_equal(unreadable_on(A | E), 6 * GIB);
+    assert_int_equal(status.parity.saved_bytes, 6 * GIB);
+}
+
+static void the_last_k_columns_are_last_copies(void **state)
+{
+    begin(3, "01234-", 3 * GIB);
+    stop(A);
+    assert_int_equal(with_last_copies(), 0);
+    assert_int_equal(status.survives, 1);
+    stop(B);
+    assert_int_equal(with_last_copies(), C | D | E);
+    assert_int_equal(status.members[2].held_bytes, GIB);
+    assert_int_equal(status.members[2].last_copy_bytes, 3 * GIB);
+    stop(C);
+    assert_int_equal(with_last_copies(), A | B | C | D | E);
+    assert_int_equal(status.bytes_by_copies[0], 3 * GIB);
+}
+
+static void foresees_the_gain(void **state)
+{
+    begin(0, "000--", 90 * GIB);
+    const struct forecast f = after((struct forecast_change){.settings = &in.settings, .ages = true});
+    assert_int_equal(f.columns, 3);
+    assert_int_equal(f.survives, 2);
+    assert_int_equal(gib(f.stored_bytes), 150);
+    assert_int_equal(gib(f.limit_bytes), 300);
+    assert_int_equal(gib(f.avail_bytes), 108); /* twelve thirteenths of 350 GiB in three copies */
+}
+
+static void a_narrower_code_has_to_fit(void **state)
+{
+    const struct kv_copies off = {.copies = 3, .min = 1, .out_after_s = 1};
+    begin(3, "01234", 190 * GIB);
+    const struct forecast f = after((struct forecast_change){.leave = 1});
+    assert_true(f.columns == 2 && f.bytes_by_copies[3] == 190 * GIB && !f.excess_bytes);
+    assert_int_equal(gib(after((struct forecast_change){.settings = &off}).excess_bytes), 23);
+
+    bands[in.nbands++] =
+        (struct plan_band){.bytes = 10 * GIB, .proven = true, .holders = A | B | C, .copies = A | B | C};
+    assert_int_equal(gib(after((struct forecast_change){.leave = 1}).excess_bytes), 5);
+    begin(3, "01234", 210 * GIB);
+    assert_int_equal(gib(after((struct forecast_change){.leave = 1}).excess_bytes), 10);
+}
+
+static void a_successor_needs_space_for_one_column(void **state)
+{
+    begin(3, "01234", 270 * GIB);
+    stop(A);
+    for (uint64_t size = 89 * GIB; size <= 91 * GIB; size += 2 * GIB) {
+        const struct forecast f =
+            after((struct forecast_change){.leave = 1, .join = {6, false, size, size}, .promote = {6}});
+        assert_int_equal(f.too_small, size < 90 * GIB ? 6 : 0);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(any_k_columns_suffice_for_every_release),
+        cmocka_unit_test(a_moving_column_counts_once),
+        cmocka_unit_test(a_new_code_counts_only_once_it_has_settled),
+        cmocka_unit_test(the_last_k_columns_are_last_copies),
+        cmocka_unit_test(foresees_the_gain),
+        cmocka_unit_test(a_narrower_code_has_to_fit),
+        cmocka_unit_test(a_successor_needs_space_for_one_column),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
