@@ -30,6 +30,7 @@ int cmd_cert(int argc, char **argv);
 int cmd_scrub(int argc, char **argv);
 int cmd_member(int argc, char **argv);
 int cmd_disk(int argc, char **argv);
+int cmd_parity(int argc, char **argv);
 int cmd_compression(int argc, char **argv);
 int cmd_copies(int argc, char **argv);
 int cmd_transfer(int argc, char **argv);

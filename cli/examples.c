@@ -94,6 +94,8 @@ static const char *const examples[] = {
     "volume list",
     "volume set /teams/web --size 200G",
     "volume-plugin /mnt/quorumfs/volumes",
+    "parity on --after 30d",
+    "parity off --dry-run",
     "provisioner /mnt/quorumfs/kubernetes",
 };
 

@@ -51,6 +51,7 @@ static const struct command commands[] = {
     {"standby", cmd_standby, "keep a copy at another site, and switch to it"},
     {"disk", cmd_disk, "list, add, replace or remove disks"},
     {"copies", cmd_copies, "show or set how many members keep each byte: copies [N]"},
+    {"parity", cmd_parity, "keep old data in less space than copies: parity [on|off]"},
     {"scrub", cmd_scrub, "verify the data on every disk and repair damage"},
     {.name = "Change the members"},
     {"member", cmd_member, "add, promote, remove, replace, list members"},
@@ -85,8 +86,10 @@ static int refuse_command(const char *word)
     struct buf names = {0};
     char hint[64];
     if (!strcmp(word, "umount") || !strcmp(word, "unmount"))
-        return fail(EXIT_USAGE, "unknown command '%s'; use umount(8): `umount MOUNTPOINT`, or as an ordinary user "
-                                "`fusermount3 -u MOUNTPOINT`", word);
+        return fail(EXIT_USAGE,
+                    "unknown command '%s'; use umount(8): `umount MOUNTPOINT`, or as an ordinary user "
+                    "`fusermount3 -u MOUNTPOINT`",
+                    word);
     buf_printf(&names, "help --help --version ");
     for (const struct command *c = commands; c < commands + sizeof commands / sizeof *commands; c++)
         if (c->run) buf_printf(&names, "%s ", c->name);

@@ -8,6 +8,7 @@ cli_sources = files(
   'admin/member.c',
   'admin/notify.c',
   'admin/ok_to_stop.c',
+  'admin/parity.c',
   'admin/recover_options.c',
   'admin/revoke.c',
   'admin/rewrite.c',

@@ -40,7 +40,7 @@ units are binary, so 10G, 10g, 10GB, 10Gi and 10GiB are the same.
 	each line. In *du* and *locks*, a name that is not UTF-8 is in a field with the suffix *\_base64*.
 
 *--timeout* _TIME_
-	How long *token*, *copies*, *compression*, *quota*, *volume*, *snapshot*, *undelete* and *du* wait for the
+	How long *token*, *copies*, *parity*, *compression*, *quota*, *volume*, *snapshot*, *undelete* and *du* wait for the
 	cluster, also while it has no leader or no member replies. The default is 30s. *cert* and *locks* wait 10s by default.
 	*status*, *top* and *notify* wait this long for each member's reply, by default 1500ms, or 5s for *notify*.
 
@@ -401,8 +401,9 @@ and after, and report their progress on standard error.
 *--dry-run*
 	Only preview the change, as for *leave*.
 
-With *--dry-run --json*, *copies* and *member* print the objects *before* and *after*, each with
-*size\_bytes*, *available\_bytes*, *copies*, *voters* and *survives*.
+With *--dry-run --json*, *copies*, *parity* and *member* print the objects *before* and *after*, each with
+*size\_bytes*, *available\_bytes*, *copies*, *voters*, *survives*, *data\_columns*, *stored\_bytes* (on all disks) and
+*limit\_bytes* (the most old data that fits).
 
 Otherwise the JSON object has the following fields. *status --json* has it in the field *copies*, and
 each of its members also has *witness* and *disks*.
@@ -433,6 +434,21 @@ each of its members also has *witness* and *disks*.
 	For each: *id*, *witness*, *reachable*, *state* (*in*, *out* or *draining*), *held\_bytes*
 	(including new data that has not been placed), *last\_copy\_bytes*, and in *obstacle* why its data
 	cannot move
+
+## parity
+
+*parity* [*on* | *off*] [*--dry-run*] [*--json*]
+	Show or set whether old file data is kept in columns with parity; see COPIES.md. A change needs the role admin.
+	Repeating *on* keeps the values that you omit.
+
+*--after* _TIME_
+	Code the data that is at least this old. At first it is 7d.
+
+*--columns* _K_
+	Use 2, 3 or 4 data columns, or fewer once the members are too few. At first it is *auto*, which gives the most space.
+
+The JSON object, which *copies* includes as *parity*, has *enabled*, *after\_seconds*, *columns* (null for *auto*),
+*data\_columns*, *parity\_columns*, *coded\_bytes*, *pending\_bytes*, *saved\_bytes* and *obstacle*.
 
 ## compression
 

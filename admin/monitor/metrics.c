@@ -209,6 +209,15 @@ static void placed(FILE *to, const struct metric *m, const struct node_facts *n)
     json_decref(object);
 }
 
+/* The same for placement_parity_json(). */
+static void parity(FILE *to, const struct metric *m, const struct node_facts *n)
+{
+    if (!n->status.copies) return;
+    json_t *object = placement_parity_json(n->status.copies);
+    sample(to, m, n, (uint64_t)json_integer_value(json_object_get(object, m->key)));
+    json_decref(object);
+}
+
 static void stuck(FILE *to, const struct metric *m, const struct node_facts *n)
 {
     struct kv_copies_status status;
@@ -240,6 +249,10 @@ static const struct metric metrics[] = {
     {"data_bytes", "gauge", placed, "bytes_by_copies", "File data by its number of reachable copies."},
     {"data_short_bytes", "gauge", placed, "short_bytes", "File data that has fewer copies than it should."},
     {"data_moving_bytes", "gauge", placed, "moving_bytes", "File data that has yet to be copied to another member."},
+    {"parity_data_columns", "gauge", parity, "data_columns", "The data columns that old data gets, or 0 for copies."},
+    {"parity_coded_bytes", "gauge", parity, "coded_bytes", "File data that is kept in columns with parity."},
+    {"parity_pending_bytes", "gauge", parity, "pending_bytes", "File data that is due for another code or for copies."},
+    {"parity_saved_bytes", "gauge", parity, "saved_bytes", "The space that parity saves on all disks together."},
     {"cluster_size_bytes", "gauge", placed, "size_bytes", "The size of the filesystem, as df shows it."},
     {"cluster_available_bytes", "gauge", placed, "available_bytes", "The space for new file data, as df shows it."},
     {"member_held_bytes", "gauge", placed, "held_bytes", "File data that the member keeps or is to fetch."},

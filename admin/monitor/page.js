@@ -195,6 +195,14 @@ function drawHealth({ health, problems, warnings = [], findings = [], slow = [],
   setList("slow", slow);
 }
 
+function parityLine(p) {
+  if (!p?.enabled && !p?.coded_bytes) return "";
+  const setting = p.data_columns ? `${p.data_columns}+${p.parity_columns}` : p.enabled ? "on, but unused" : "off";
+  const cause = p.obstacle ? `, and waits because ${p.obstacle}` : "";
+  const left = p.pending_bytes ? ` ${bytes(p.pending_bytes)} is left to convert${cause}.` : "";
+  return `Parity: ${setting}. ${bytes(p.coded_bytes)} is coded, which saves ${bytes(p.saved_bytes)} on the disks.${left}`;
+}
+
 function copiesLines(c, clusterSurvives, snapshotBytes) {
   const copies = n => n === 0 ? "no reachable copy" : n === 1 ? "1 copy" : `${n} copies`;
   const survives = c.survives ? `the loss of ${c.survives} member${c.survives > 1 ? "s" : ""}` : "no failure";
@@ -206,6 +214,7 @@ function copiesLines(c, clusterSurvives, snapshotBytes) {
   return [`Setting: ${c.setting} (${copies(c.copies)}). The data survives ${survives}${caveat}.`,
     total && `${bytes(total)} is stored${retained}: ${amounts.join(", ")}.`,
     c.obstacle ? `Copying is stuck, because ${c.obstacle}.` : c.moving_bytes && `Moving ${bytes(c.moving_bytes)}${rate}.`,
+    parityLine(c.parity),
   ].filter(Boolean);
 }
 

@@ -43,6 +43,7 @@ void placement_print(FILE *to, const struct kv_copies_status *status)
         fprintf(to, "  node %" PRIu64 " is %s, with %s left to move\n", m->id, copies_member_state(m),
                 sized(m->held_bytes).text);
     }
+    if (settings->parity.on || status->parity.coded_bytes) placement_print_parity(to, status);
 }
 
 /* The largest unit that expresses the time exactly, in the form that an option takes. */
@@ -63,6 +64,52 @@ void placement_print_rules(FILE *to, const struct kv_copies *settings)
 {
     fprintf(to, "min: writes need %s\nrepair-after: a silent member's data is copied again after %s\n",
             counted(settings->min, "copy", "copies").text, exact_time(settings->out_after_s).text);
+}
+
+static const char *parity_obstacle(const struct kv_parity_status *parity)
+{
+    if (!parity->pending_bytes) return NULL;
+    if (parity->stuck == KV_STUCK_SPACE) return "the members have too little free space";
+    if (parity->stuck == KV_STUCK_MEMBERS) return "a member that it needs is down or lacks data";
+    return copies_obstacle(parity->stuck);
+}
+
+void placement_print_parity(FILE *to, const struct kv_copies_status *status)
+{
+    const struct kv_parity *setting = &status->settings.parity;
+    const struct kv_parity_status *parity = &status->parity;
+    const char *obstacle = parity_obstacle(parity);
+    fprintf(to, "parity: %s", setting->on ? "on" : "off");
+    if (setting->after_s) fprintf(to, " for data older than %s", exact_time(setting->after_s).text);
+    if (parity->columns)
+        fprintf(to, ", with %" PRIu32 " data columns and %s", parity->columns,
+                counted(status->effective - 1, "parity column", "parity columns").text);
+    else if (setting->on)
+        fputs(", but unused, because it gains nothing with these members and copies", to);
+    if (setting->columns) fprintf(to, " (--columns %" PRIu32 ")", setting->columns);
+    fputc('\n', to);
+    if (parity->columns || parity->coded_bytes)
+        fprintf(to, "  coded: %s, which saves %s on the disks\n", sized(parity->coded_bytes).text,
+                sized(parity->saved_bytes).text);
+    if (parity->pending_bytes)
+        fprintf(to, "  left to %s: %s%s%s\n", parity->columns ? "code" : "return to copies",
+                sized(parity->pending_bytes).text, obstacle ? ", which waits because " : "", obstacle ? obstacle : "");
+}
+
+json_t *placement_parity_json(const struct kv_copies_status *status)
+{
+    const struct kv_parity *setting = &status->settings.parity;
+    const struct kv_parity_status *parity = &status->parity;
+    json_t *object = json_pack("{sb}", "enabled", setting->on);
+    json_set_number(object, "after_seconds", setting->after_s);
+    json_object_set_new(object, "columns", setting->columns ? json_integer(setting->columns) : json_null());
+    json_set_number(object, "data_columns", parity->columns);
+    json_set_number(object, "parity_columns", parity->columns ? status->effective - 1 : 0);
+    json_set_number(object, "coded_bytes", parity->coded_bytes);
+    json_set_number(object, "pending_bytes", parity->pending_bytes);
+    json_set_number(object, "saved_bytes", parity->saved_bytes);
+    json_object_set_new(object, "obstacle", json_pack("s?", parity_obstacle(parity)));
+    return object;
 }
 
 static json_t *member_json(const struct kv_member_copies *m)
@@ -95,6 +142,7 @@ json_t *placement_json(const struct kv_copies_status *status)
     for (uint32_t i = 0; i < status->nmembers; i++) json_array_append_new(members, member_json(&status->members[i]));
     json_object_set_new(object, "bytes_by_copies", by_copies);
     json_object_set_new(object, "members", members);
+    json_object_set_new(object, "parity", placement_parity_json(status));
     return object;
 }
 

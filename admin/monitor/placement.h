@@ -10,6 +10,9 @@
 void placement_print(FILE *to, const struct kv_copies_status *status);
 /* Prints the minimum and the delay before a repair. */
 void placement_print_rules(FILE *to, const struct kv_copies *settings);
+/* Prints the setting for parity, its progress and the space that it saves. */
+void placement_print_parity(FILE *to, const struct kv_copies_status *status);
+json_t *placement_parity_json(const struct kv_copies_status *status);
 /* Returns a new object, whose fields quorumfs(1) lists. */
 json_t *placement_json(const struct kv_copies_status *status);
 /* Appends a problem for each missing copy and each move that cannot proceed. */

@@ -98,6 +98,7 @@ static int check_wanted(struct copies_args *a, const struct kv_copies_status *st
     }
     if (!(a->which & KV_COPIES_SET_MIN)) wanted->min = status->settings.min;
     if (!(a->which & KV_COPIES_SET_OUT_AFTER)) wanted->out_after_s = status->settings.out_after_s;
+    wanted->parity = status->settings.parity;
     const char *problem = kv_copies_problem(wanted);
     if (problem)
         return fail(EXIT_FAILED, "%s (copies %s, --min %" PRIu32 "); give both", problem, copies_setting(wanted).text,
@@ -120,7 +121,6 @@ static void warn_of_lowering(uint32_t before, uint32_t after, unsigned voters)
 
 static int change(struct admin *j, struct copies_args *a, const struct kv_copies_status *status)
 {
-    struct cluster members = j->cluster;
     const struct forecast_change proposal = {.settings = &a->wanted};
     int code = check_wanted(a, status);
     if (!code && a->dry_run) preview_print(j, &proposal);
@@ -128,11 +128,8 @@ static int change(struct admin *j, struct copies_args *a, const struct kv_copies
     if (objection) code = fail(EXIT_FAILED, "%s", objection);
     free(objection);
     if (code || a->dry_run) return code;
-    admin_leader_first(j, &members);
-    int err = copies_call(&members, kv_op_copies_set(&a->wanted, a->which), a->timeout_ms);
-    if (err == -ETIMEDOUT) return fail(EXIT_UNREACHABLE, NO_ANSWER_TEXT "; the change may still take effect");
-    if (err == -EACCES || err == -EPERM) return fail(EXIT_FAILED, "changing the copies needs the role admin");
-    if (err) return fail(EXIT_FAILED, "cannot change the copies: %s", err_text(err));
+    code = copies_change(j, kv_op_copies_set(&a->wanted, a->which), "the copies", a->timeout_ms);
+    if (code) return code;
     uint32_t after = preview_forecast(&j->f, &proposal).copies;
     if (after < status->effective) warn_of_lowering(status->effective, after, j->f.voters);
     return EXIT_OK;

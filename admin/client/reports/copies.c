@@ -1,6 +1,8 @@
 /* copies.c - see copies.h. */
 #include "admin/client/reports/copies.h"
 
+#include "admin/client/admin.h"
+
 struct safety_view copies_view(const struct cluster_facts *f)
 {
     const struct status *replies[sizeof f->nodes / sizeof *f->nodes];
@@ -85,4 +87,14 @@ int copies_call(const struct cluster *cluster, struct kv_op op, uint64_t timeout
     int status = cli_call(&client, &op, timeout_ms, NULL, NULL);
     cli_client_close(&client);
     return status;
+}
+
+int copies_change(struct admin *j, struct kv_op op, const char *what, uint64_t timeout_ms)
+{
+    struct cluster members = j->cluster;
+    admin_leader_first(j, &members);
+    int err = copies_call(&members, op, timeout_ms);
+    if (err == -ETIMEDOUT) return fail(EXIT_UNREACHABLE, NO_ANSWER_TEXT "; the change may still take effect");
+    if (err == -EACCES || err == -EPERM) return fail(EXIT_FAILED, "changing %s needs the role admin", what);
+    return err ? fail(EXIT_FAILED, "cannot change %s: %s", what, err_text(err)) : EXIT_OK;
 }

@@ -26,5 +26,8 @@ struct words copies_progress(uint64_t bytes, uint64_t rate);
 
 /* Sends an operation of kv/proto/copies.h, and returns its status. */
 int copies_call(const struct cluster *cluster, struct kv_op op, uint64_t timeout_ms);
+struct admin;
+/* Sends one that changes a setting, which `what` names in errors. Returns an exit code. */
+int copies_change(struct admin *j, struct kv_op op, const char *what, uint64_t timeout_ms);
 
 #endif

@@ -20,7 +20,24 @@ static json_t *forecast_json(const struct forecast *f)
     json_set_number(object, "copies", f->copies);
     json_set_number(object, "voters", f->voters);
     json_set_number(object, "survives", f->survives);
+    json_set_number(object, "data_columns", f->columns);
+    json_set_number(object, "stored_bytes", f->stored_bytes);
+    json_set_number(object, "limit_bytes", f->limit_bytes);
     return object;
+}
+
+static struct words code_of(const struct forecast *f)
+{
+    struct words w = {"none"};
+    if (f->columns) snprintf(w.text, sizeof w.text, "%u+%u", f->columns, f->copies - 1);
+    return w;
+}
+
+static void print_parity(const struct forecast *before, const struct forecast *after)
+{
+    printf("%-17s %9s %9s\n", "used on all disks", sized(before->stored_bytes).text, sized(after->stored_bytes).text);
+    printf("%-17s %9s %9s\n", "holds when full", sized(before->limit_bytes).text, sized(after->limit_bytes).text);
+    printf("%-17s %9s %9s\n", "parity", code_of(before).text, code_of(after).text);
 }
 
 void preview_print(const struct admin *j, const struct forecast_change *change)
@@ -34,9 +51,11 @@ void preview_print(const struct admin *j, const struct forecast_change *change)
     printf("%-17s %9s %9s\n", "", "before", "after");
     printf("%-17s %9s %9s\n", "size", sized(before.size_bytes).text, sized(after.size_bytes).text);
     printf("%-17s %9s %9s\n", "free space", sized(before.avail_bytes).text, sized(after.avail_bytes).text);
+    if (before.columns || after.columns) print_parity(&before, &after);
     printf("%-17s %9u %9u\n", "copies", before.copies, after.copies);
     printf("%-17s %9u %9u\n", "voters", before.voters, after.voters);
     printf("%-17s %9u %9u\n", "failures survived", before.survives, after.survives);
+    if (change && change->ages) puts("These figures apply once all present data is old enough and has been coded.");
     fflush(stdout);
 }
 

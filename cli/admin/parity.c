@@ -1,0 +1,223 @@
+/* parity.c - `quorumfs parity`: shows or sets whether old file data is kept in columns with parity. */
+#include "admin/client/admin.h"
+#include "admin/client/reports/copies.h"
+#include "admin/client/reports/diagnose.h"
+#include "admin/client/reports/preview.h"
+#include "admin/monitor/placement.h"
+#include "cli/options.h"
+#include "util/text.h"
+
+#define DEFAULT_TIMEOUT_MS 30000
+
+struct parity_args {
+    const char *spec, *columns;
+    uint64_t timeout_ms, after_ms;
+    struct kv_parity wanted;
+    bool changes, has_after, json, dry_run;
+};
+
+#define FIELD(member) OPTION_FIELD(struct parity_args, member)
+
+static const struct option_row options[] = {
+    {"--after TIME", OPTION_TIME, FIELD(after_ms), "code the data that is at least this old (at first 7d)",
+     .max = KV_PARITY_AFTER_MAX_S * UINT64_C(1000)},
+    {"--columns K", OPTION_TEXT, FIELD(columns),
+     "use 2, 3 or 4 data columns, or with `auto` the number that gives the most space (at first auto)"},
+    {"--dry-run", OPTION_ON, FIELD(dry_run),
+     "print the space and the failures survived, before and after, and change nothing"},
+    OPTION_CLIENT(FIELD(spec)),
+    {"--timeout TIME", OPTION_TIME, FIELD(timeout_ms), "how long to wait for the cluster (default 30s)", .min = 1,
+     .max = KV_ADMIN_WAIT_MAX_MS},
+    {"--json", OPTION_ON, FIELD(json), "print a JSON object"},
+    {0},
+};
+
+static const struct command_line command_line = {
+    .name = "parity",
+    .usage = "usage: quorumfs parity [--json]\n"
+             "       quorumfs parity on [--after TIME] [--columns K] [--dry-run]\n"
+             "       quorumfs parity off [--dry-run]\n"
+             "\n"
+             "Shows or sets whether old file data is coded: split into K data columns and some parity columns, each on "
+             "a different member. That takes less space than copies, and survives as many losses. The cluster converts "
+             "the data in the background.\n",
+    .notes = "A change needs the role admin.\n",
+    .options = options,
+    .operands = 1,
+};
+
+static int parse(int argc, char **argv, struct parity_args *a)
+{
+    struct parsed_line parsed;
+    uint64_t columns = 0;
+    int code = options_parse(&command_line, argc, argv, a, &parsed);
+    if (code) return code;
+    const char *word = parsed.count ? parsed.operands[0] : NULL;
+    const bool on = word && strcmp(word, "on") == 0;
+    a->changes = word != NULL;
+    a->has_after = options_given(&parsed, "--after");
+    if (word && !on && strcmp(word, "off") != 0)
+        return usage_error("parity", "the setting must be on or off, not '%s'", text_show(slice_str(word)).text);
+    if (!on && (a->has_after || a->columns))
+        return usage_error("parity", "%s applies only to `parity on`", a->columns ? "--columns" : "--after");
+    if (a->dry_run && !word) return usage_error("parity", "--dry-run needs a change, as in `parity on --dry-run`");
+    if (a->columns && strcmp(a->columns, "auto") != 0 &&
+        (!parse_u64(a->columns, &columns) || columns < BAND_K_MIN || columns > BAND_K_MAX))
+        return usage_error("parity", "--columns must be from %u to %u or auto, not '%s'", BAND_K_MIN, BAND_K_MAX,
+                           text_show(slice_str(a->columns)).text);
+    if (on) a->wanted = (struct kv_parity){true, (uint32_t)columns, (uint32_t)((a->after_ms + 999) / 1000)};
+    return EXIT_OK;
+}
+
+/* ---- refusals ---- */
+
+static bool predates_parity(const char *release) { return strverscmp(release, level_release(LEVEL_0_11)) < 0; }
+
+static int check_formats(const struct cluster_facts *f)
+{
+    struct words cause = {""};
+    if (!predates_parity(diagnose_level(&f->nodes[f->leader].status))) return EXIT_OK;
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n && !cause.text[0]; n++)
+        if (n->is_member && (!n->answered || predates_parity(diagnose_supported(&n->status))))
+            snprintf(cause.text, sizeof cause.text, ", but node %" PRIu64 " %s", n->member.id,
+                     n->answered ? "runs an earlier release" : "does not answer");
+    return fail(EXIT_FAILED, "parity needs the formats of %s%s; upgrade and start all members, and repeat the command",
+                level_release(LEVEL_0_11), cause.text);
+}
+
+static int check_members(const struct budget *b)
+{
+    const unsigned members = plan_count(b->eligible), columns = b->settings.parity.columns;
+    struct words otherwise = {""};
+    if (members <= BAND_K_MIN)
+        return fail(EXIT_FAILED, "parity needs at least %u storage members, but the cluster has %u%s; add %s first",
+                    BAND_K_MIN + 1, members, b->witnesses ? ", because a witness keeps no column" : "",
+                    counted(BAND_K_MIN + 1 - members, "machine", "machines").text);
+    if (b->k < 2)
+        return fail(EXIT_FAILED, "parity gains nothing over a single copy; to survive a loss, run `quorumfs copies 2` "
+                                 "and repeat the command");
+    if (b->settings.min >= members) snprintf(otherwise.text, sizeof otherwise.text, " --min %u", members - 1);
+    if (members <= b->k)
+        return fail(EXIT_FAILED,
+                    "parity gains nothing with %u copies on %u storage members; first %srun `quorumfs copies %u%s`, "
+                    "with which the data survives the loss of %s",
+                    b->k, members, b->settings.copies == KV_COPIES_ALL ? "" : "add a machine, or ", members - 1,
+                    otherwise.text, counted(members - 2, "member", "members").text);
+    if (band_equivalent(columns, members) >= b->k) return EXIT_OK;
+    return fail(EXIT_FAILED,
+                "%u data columns and %s need %u storage members, but the cluster has %u; add machines, or use "
+                "--columns %u",
+                columns, counted(b->k - 1, "parity column", "parity columns").text, columns + b->k - 1, members,
+                members + 1 - b->k);
+}
+
+static int check_gain(struct budget b)
+{
+    const unsigned columns = budget_columns(&b);
+    const uint64_t with_copies = budget_holds(&b, b.eligible);
+    unsigned smallest = plan_first(b.eligible);
+    if (columns && budget_holds_coded(&b, b.eligible, columns) > with_copies) return EXIT_OK;
+    plan_for_each(m, b.eligible) smallest = b.members[m].capacity < b.members[smallest].capacity ? m : smallest;
+    const uint64_t id = b.members[smallest].id;
+    if (!b.members[smallest].disk_bytes)
+        return fail(
+            EXIT_FAILED,
+            "the gain is unknown, because node %" PRIu64 " has not reported its size; start or replace it first", id);
+    b.settings.parity.columns = 0;
+    return fail(EXIT_FAILED,
+                "parity gains nothing over the %s that fit in copies, because the members differ too much in size; add "
+                "disks to the small ones (smallest: node %" PRIu64 "), or %s",
+                sized(with_copies).text, id, budget_columns(&b) ? "use --columns auto" : "add a machine");
+}
+
+static int check_layout(const struct cluster_facts *f, struct kv_parity wanted)
+{
+    const struct safety_view view = copies_view(f);
+    struct forecast_input in;
+    safety_input(&view, &in);
+    in.census.budget.settings.parity = wanted;
+    int code = check_formats(f);
+    if (!code) code = check_members(&in.census.budget);
+    return code ? code : check_gain(in.census.budget);
+}
+
+/* A change that only frees space is welcome on a full cluster. */
+static int check_fit(const struct cluster_facts *f, const struct forecast_change *proposal)
+{
+    const struct forecast before = preview_forecast(f, NULL), after = preview_forecast(f, proposal);
+    if (!before.coded_bytes || after.limit_bytes >= before.limit_bytes) return EXIT_OK;
+    if (!after.excess_bytes && after.writes >= before.writes) return EXIT_OK;
+    const struct words form =
+        after.columns ? counted(after.columns, "data column", "data columns") : counted(after.copies, "copy", "copies");
+    return fail(EXIT_FAILED,
+                "the file data does not fit in %s, which hold at most %s. Nothing was changed; %s, or delete files and "
+                "the snapshots that retain them",
+                form.text, sized(after.limit_bytes).text,
+                preview_space_advice(f, proposal, after.too_small ? after.too_small : after.fullest).text);
+}
+
+/* ---- the change ---- */
+
+static void warn_of_risks(const struct forecast *after)
+{
+    notice("warning: coded data survives the loss of %s. If fewer than %u machines survive, they give back almost no "
+           "old file, so keep a backup or a standby",
+           counted(after->copies - 1, "member", "members").text, after->columns);
+    if (after->copies == 2)
+        notice("note: with one parity column, a bad sector during a repair loses data. Two are much safer; they need "
+               "3 copies and at least 4 storage members");
+}
+
+static int change(struct admin *j, const struct parity_args *a, struct kv_copies settings)
+{
+    const struct kv_parity old = settings.parity;
+    const bool on = a->wanted.on;
+    const struct forecast_change proposal = {.settings = &settings, .ages = on};
+    settings.parity = a->wanted;
+    if (on && !a->columns) settings.parity.columns = old.columns;
+    if (on && !a->has_after) settings.parity.after_s = old.on ? old.after_s : KV_PARITY_AFTER_DEFAULT_S;
+    if (!on && !old.on && !a->dry_run) return EXIT_OK;
+    int code = on ? check_layout(&j->f, settings.parity) : EXIT_OK;
+    if (code) return code;
+    const struct forecast after = preview_forecast(&j->f, &proposal);
+    if (a->dry_run || !a->json) preview_print(j, &proposal);
+    code = check_fit(&j->f, &proposal);
+    if (!code && on) warn_of_risks(&after);
+    if (code || a->dry_run) return code;
+    code = copies_change(j, kv_op_parity_set(settings.parity), "the parity", a->timeout_ms);
+    return code ? code : admin_find_leader(j);
+}
+
+static struct kv_copies_status status_of(const struct admin *j)
+{
+    struct kv_copies_status status;
+    copies_of_cluster(&j->f, &status);
+    return status;
+}
+
+static void show(const struct admin *j)
+{
+    const struct kv_copies_status status = status_of(j);
+    if (j->json)
+        put_json(placement_parity_json(&status), JSON_INDENT(2) | JSON_PRESERVE_ORDER);
+    else
+        placement_print_parity(stdout, &status);
+}
+
+int cmd_parity(int argc, char **argv)
+{
+    struct parity_args a = {.timeout_ms = DEFAULT_TIMEOUT_MS};
+    struct cluster cluster;
+    struct admin j;
+    int code = parse(argc, argv, &a);
+    if (!code) code = cluster_parse("parity", a.spec, &cluster);
+    if (code) return code;
+    cluster.patient = true;
+    admin_open(&j, &cluster, a.timeout_ms);
+    j.json = a.json;
+    code = admin_find_leader(&j);
+    if (!code && a.changes) code = change(&j, &a, status_of(&j).settings);
+    if (!code && !a.dry_run) show(&j);
+    admin_close(&j);
+    return code;
+}
