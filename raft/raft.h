@@ -96,8 +96,9 @@ struct node_watch {
     void (*applying)(void *arg, uint64_t index, uint64_t term, struct slice command);
     void (*applied)(void *arg, uint64_t index, uint64_t digest);        /* a turn's end */
     void (*restored)(void *arg, uint64_t index, uint64_t digest);       /* the state is that of a checkpoint or snapshot */
-    void (*claiming)(void *arg, const struct band_claim *claim);        /* these two may be NULL */
+    void (*claiming)(void *arg, const struct band_claim *claim);        /* these three may be NULL */
     void (*dropping)(void *arg, uint64_t first, uint64_t last);
+    void (*trimmed)(void *arg, uint64_t index);                         /* It has dropped all but its share of the entry. */
 };
 
 #define NODE_SCRUB_OFF UINT64_MAX

@@ -234,7 +234,12 @@ static void check_range(void *ctx, uint64_t index, uint32_t off, uint32_t len)
 {
     struct sim_server *s = ctx;
     uint64_t until;
-    if (data__owes(s->node->data, index, &until) && !log_has(s->node->log, index, off, len))
+    struct band b;
+    struct node_range r = {index, off, len};
+    if (!data__owes(s->node->data, index, &until)) return;
+    if (data__band_at(s->node->data, index, &b) && b.kept_code.k)
+        r = stripe_column((struct stripe){r, b.kept_code.k}, band_column_in(&b.keepers, &b.kept_code, s->at + 1));
+    if (!log_has(s->node->log, index, r.off, r.n))
         sim_fail(s->cluster, "server %u lacks bytes %u+%u of entry %llu, which belong to a file", s->at + 1, off, len,
                  ULL(index));
 }
@@ -317,6 +322,7 @@ void sim_sums_add(struct sim_cluster *c, struct sim_load *load, const struct sim
     }
     sums->confirmations += sim_bands_counts(c).confirmations;
     sums->drops += sim_bands_counts(c).drops;
+    sums->trims += sim_bands_counts(c).trims;
     sums->virtual_ms += sim_ms(c);
     sums->steps += sim_steps(c->world);
     sim_nemesis_count(m, &sums->faults);

@@ -21,7 +21,7 @@ struct sim_swarm {
 struct sim_sums {
     uint64_t runs, operations, entries, terms, crashes, snapshots, repairs, relayed_bytes, virtual_ms, steps;
     uint64_t thin_entries;
-    uint64_t confirmations, drops; /* of bands, as checked against the disks */
+    uint64_t confirmations, drops, trims; /* of bands, as checked against the disks */
     uint64_t features[SIM_FEATURES]; /* see enum sim_feature */
     struct sim_linear_sums linear;
     struct sim_fault_counts faults;

@@ -66,7 +66,7 @@ static void read_batch(struct data_audits *a)
     struct log *log = a->data->log;
     a->next = a->at;
     a->nbatch = 0;
-    for (uint32_t i = 0, listed = log_list_used(log, &a->next, a->queue[0].last, a->batch); i < listed; i++)
+    for (uint32_t i = 0, listed = data__share_list(a->data, &a->next, a->queue[0].last, a->batch); i < listed; i++)
         if (log_is_live(log, a->batch[i])) a->batch[a->nbatch++] = a->batch[i];
     if (a->nbatch)
         log_verify_ranges(log, &a->verify, a->batch, a->nbatch);
@@ -91,15 +91,20 @@ static void step(struct timer *t)
 }
 
 /* Only a node that has applied the entries knows which of their bytes are live. */
-void data_audit_requested(struct node_data *nd, struct slice payload)
+void data__audit(struct node_data *nd, struct index_span span)
 {
     struct data_audits *a = nd->reading->audits;
-    struct index_span span;
-    if (!data__span_decode(payload, &span) || span.last > data__view(nd).applied || a->count == QUEUE_MAX) return;
+    if (span.last > data__view(nd).applied || a->count == QUEUE_MAX) return;
     for (uint32_t i = 0; i < a->count; i++)
         if (a->queue[i].first == span.first && a->queue[i].last == span.last) return;
     a->queue[a->count++] = span;
     if (a->count == 1) continue_at(a, (struct log_position){.index = span.first});
+}
+
+void data_audit_requested(struct node_data *nd, struct slice payload)
+{
+    struct index_span span;
+    if (data__span_decode(payload, &span)) data__audit(nd, span);
 }
 
 struct data_audits *data__audits_new(struct node_data *nd)

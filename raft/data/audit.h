@@ -5,10 +5,13 @@
 #ifndef QFS_RAFT_DATA_AUDIT_H
 #define QFS_RAFT_DATA_AUDIT_H
 
+#include "raft/data/surplus.h"
+
 struct node_data;
 struct data_audits;
 
 struct data_audits *data__audits_new(struct node_data *nd);
 void data__audits_free(struct data_audits *a);
+void data__audit(struct node_data *nd, struct index_span span);
 
 #endif

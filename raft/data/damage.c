@@ -17,10 +17,11 @@ static bool is_unsettled_corruption(const struct node_data *nd, const struct dam
     return item->state == DAMAGE_CORRUPT && !(data__band_at(nd, item->range.index, &b) && b.keepers.n);
 }
 
-static unsigned kind_of_loss(const struct node_data *nd, uint64_t index)
+static unsigned kind_of_loss(const struct node_data *nd, struct node_range range)
 {
     struct band b;
-    return data__band_at(nd, index, &b) && !band_wanted_by(&b, nd->cfg->id) ? DAMAGE_LOST_ELSEWHERE : DAMAGE_LOST;
+    if (data__share_excludes(nd, range)) return DAMAGE_LOST_ELSEWHERE;
+    return data__band_at(nd, range.index, &b) && !band_wanted_by(&b, nd->cfg->id) ? DAMAGE_LOST_ELSEWHERE : DAMAGE_LOST;
 }
 
 static bool is_stored(const struct node_data *nd, struct node_range r) { return log_has(nd->log, r.index, r.off, r.n); }
@@ -45,7 +46,9 @@ uint64_t data__damage_bytes(const struct node_data *nd, uint64_t first, uint64_t
 bool data_next_lost(const struct node_data *nd, struct node_range *at, uint64_t last)
 {
     struct damage_item item = {.range = *at};
-    if (!damage_set_next(&nd->damage.set, &item, last, DAMAGE_ANY_LOSS)) return false;
+    do {
+        if (!damage_set_next(&nd->damage.set, &item, last, DAMAGE_ANY_LOSS)) return false;
+    } while (log_is_parity(item.range.off)); /* No file refers to parity. */
     *at = item.range;
     return true;
 }
@@ -87,7 +90,7 @@ static void note_loss(struct node_data *nd, const struct repair_request *part)
     bool may_be_deleted = part->cause == REPAIR_REFILL && !data__refill_reached_goal(nd);
     if (disk_stalls || may_be_deleted) return;
     if (!damage_set_bytes(&nd->damage.set, DAMAGE_ANY_LOSS)) nd->damage.lost.at = now(nd) + LOST_RETRY_NS;
-    damage_set_change(&nd->damage.set, part->range, DAMAGE_ANY_LOSS, kind_of_loss(nd, part->range.index));
+    damage_set_change(&nd->damage.set, part->range, DAMAGE_ANY_LOSS, kind_of_loss(nd, part->range));
 }
 
 /* What an installation stores is not yet part of the log, so it says nothing about the local copy. */
@@ -158,7 +161,7 @@ static void forget_deleted(struct node_data *nd, uint64_t index)
 {
     struct trim trim = {nd, index, 0};
     nd->sm->live_ranges(nd->sm->arg, index, forget_gap, &trim);
-    forget_gap(&trim, UINT32_MAX, 0);
+    forget_gap(&trim, LOG_PARITY_OFFSET, 0); /* review_item() looks at parity. */
 }
 
 /* The range's band may have moved, and a disk may have returned with the data. */
@@ -166,9 +169,9 @@ static void review_item(struct node_data *nd, const struct damage_item *item)
 {
     uint64_t until;
     if (item->state & DAMAGE_ANY_LOSS)
-        damage_set_change(&nd->damage.set, item->range, DAMAGE_ANY_LOSS, kind_of_loss(nd, item->range.index));
-    if (!data__keeps(nd, item->range.index, &until))
-        forget(nd, item->range, DAMAGE_CORRUPT);
+        damage_set_change(&nd->damage.set, item->range, DAMAGE_ANY_LOSS, kind_of_loss(nd, item->range));
+    if (!data__keeps(nd, item->range.index, &until) || data__share_excludes(nd, item->range))
+        forget(nd, item->range, log_is_parity(item->range.off) ? DAMAGE_ANY : DAMAGE_CORRUPT);
     else if (item->state == DAMAGE_LOST && is_stored(nd, item->range))
         forget(nd, item->range, DAMAGE_LOST);
 }
@@ -231,7 +234,7 @@ static void update_record(struct node_data *nd)
     struct damage_item first = {0};
     if (at.index && !nd->damage.recalled) {
         if (data__view(nd).applied < at.index) return;
-        if (at.off < LOG_ENTRY_MAX && is_stored(nd, (struct node_range){at.index, at.off, 1}))
+        if (log_is_payload(at.off, 1) && is_stored(nd, (struct node_range){at.index, at.off, 1}))
             repair_submit(nd->queue,
                           (struct repair_request){.cause = REPAIR_COMPACTION, .range = {at.index, at.off, 1}});
     } else if (data__damage_next(nd, &first, UINT64_MAX, DAMAGE_CORRUPT)) {

@@ -2,7 +2,37 @@
 #include "raft/data/audit.h"
 #include "raft/data/data_priv.h"
 
-static void start_fetch(void *nd, struct repair_fetch *request) { data__fetch(nd, request); }
+/* A request that names a leader concerns that leader's state, in which the band may differ. */
+static void start_fetch(void *nd, struct repair_fetch *fetch)
+{
+    if (fetch->request.cause == REPAIR_READ) data__payload_review(nd, &fetch->request);
+    if (fetch->request.leader)
+        data__fetch(nd, fetch);
+    else if (log_is_parity(fetch->request.range.off))
+        data__encode(nd, fetch);
+    else
+        data__rebuild(nd, fetch);
+}
+
+static void ignore_result(void *nd, const struct repair_result *result) {}
+
+static struct data_coding *coding_new(struct node_data *nd)
+{
+    struct data_coding *coding = xmalloc(sizeof *coding);
+    list_init(&coding->rebuilds);
+    list_init(&coding->encodings);
+    coding->sources = repair_new(nd->log, nd->clock, (struct repair_host){nd, data__rebuild, ignore_result});
+    repair_set_client(coding->sources, REPAIR_READ, (struct repair_client){.result = ignore_result});
+    return coding;
+}
+
+static void coding_free(struct data_coding *coding)
+{
+    data__rebuilds_free(coding);
+    data__encodings_free(coding);
+    repair_free(coding->sources);
+    free(coding);
+}
 
 static void note_result(void *nd, const struct repair_result *result)
 {
@@ -22,6 +52,7 @@ struct node_data *data_new(const struct data_config *config)
     nd->trace = config->node->trace;
     nd->report = config->report;
     nd->queue = repair_new(nd->log, nd->clock, (struct repair_host){nd, start_fetch, note_result});
+    nd->coding = coding_new(nd);
     nd->reading = xcalloc(1, sizeof *nd->reading);
     nd->reading->audits = data__audits_new(nd);
     nd->reading->receipts = data__receipts_new();
@@ -45,6 +76,7 @@ void data_free(struct node_data *nd)
 {
     if (!nd) return;
     data__fetch_free(nd);
+    coding_free(nd->coding);
     repair_free(nd->queue);
     data__payload_free(nd);
     damage_set_free(&nd->damage.set);

@@ -68,6 +68,7 @@ void data_space_returned(struct node_data *nd);  /* Fetches that have failed for
 void data_peer_down(struct node_data *nd, uint64_t id);
 void data_state_replaced(struct node_data *nd); /* The log's reference counts start again from zero. */
 void data_log_trimmed(struct node_data *nd);
+void data_died(struct node_data *nd, uint64_t index); /* Some file data of this entry is no longer live. */
 void data_set_standing(struct node_data *nd, enum raft_standing standing);
 void data_damaged(struct node_data *nd, struct node_range range); /* Compaction could not read the range. */
 void data_update_report(struct node_data *nd, bool lags);         /* once a second */
@@ -110,9 +111,9 @@ void data_status(const struct node_data *nd, struct node_status *out);
 
 /* ---- queries ---- */
 
-/* If the entry is live only because of data_linger(), emits its range and returns true. */
-bool data_linger_ranges(struct node_data *nd, uint64_t index, void (*emit)(void *ctx, uint32_t off, uint32_t len),
-                        void *ctx);
+/* Emits the live ranges of the entry, including those of data_linger(). */
+void data_live_ranges(const struct node_data *nd, uint64_t index, void (*emit)(void *ctx, uint32_t off, uint32_t len),
+                      void *ctx);
 bool data_has_bands(const struct node_data *nd);
 bool data_lacks_nothing(const struct node_data *nd);
 uint64_t data_own_room(const struct node_data *nd); /* log_room() without the space that missing data will take */

@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "raft/data/coding.h"
 #include "raft/data/damage.h"
 #include "raft/data/data.h"
 #include "raft/data/fallback.h"
@@ -16,6 +17,7 @@
 #include "raft/data/receipts.h"
 #include "raft/data/refill.h"
 #include "raft/data/scrub.h"
+#include "raft/data/share.h"
 #include "raft/data/surplus.h"
 #include "raft/log/damage.h"
 
@@ -39,7 +41,8 @@ struct node_data {
     struct holding holding;
     struct data_reading *reading;
     struct surplus surplus;
-    struct linger linger;
+    struct data_linger *linger; /* NULL while nothing lingers */
+    struct data_coding *coding;
     struct scrub scrub;
     uint64_t repairs;
 };
@@ -49,6 +52,8 @@ static inline struct data_view data__view(const struct node_data *nd) { return n
 /* ---- peers.c ---- */
 
 struct data_peer data__peer(const struct node_data *nd, uint64_t id); /* It is zeroed for an unknown id. */
+bool data__peer_is_heard(const struct node_data *nd, uint64_t id);    /* It is connected, and has reported lately. */
+bool data__peer_is_prompt(const struct node_data *nd, uint64_t id);   /* Nor has it been late with a reply. */
 /* Lists the members, except those that are being removed. */
 uint32_t data__members(const struct node_data *nd, uint64_t ids[RAFT_PEERS_MAX]);
 
@@ -58,6 +63,7 @@ uint32_t data__members(const struct node_data *nd, uint64_t ids[RAFT_PEERS_MAX])
 bool data__band_from(const struct node_data *nd, uint64_t index, struct band *out);
 /* Finds the band that contains the entry. */
 bool data__band_at(const struct node_data *nd, uint64_t index, struct band *out);
+bool data__omits(const struct node_data *nd, uint64_t index); /* see omitted.h */
 /* Returns whether the cluster relies on this node for the entry's data. The same is true up to the entry `*until`. */
 bool data__owes(const struct node_data *nd, uint64_t index, uint64_t *until);
 /* Returns whether the node is a holder or a keeper of the entry's data, or has to keep it until it has settled. */

@@ -27,10 +27,11 @@ static bool has_read(const struct drop_case *c, uint32_t position)
     return band_has(&c->receipts.readers, c->band->confirmed.ids[position]) || c->holders[position].predates_receipts;
 }
 
-/* Returns whether so many holders give the band the copies that must remain. Each of them has a whole copy. */
+/* Returns whether so many holders give the band the copies that must remain. */
 static bool suffice(const struct drop_case *c, uint32_t holders)
 {
     uint32_t copies = c->is_short ? c->min : c->target;
+    holders = band_equivalent(c->band->code.k, holders);
     return copies && holders >= copies && holders >= c->later_min;
 }
 
@@ -44,20 +45,22 @@ struct drop_decision data__drop_decide(const struct drop_case *c)
     const struct band_members *confirmed = &c->band->confirmed;
     struct band_members unread = {0};
     uint32_t counted = 0;
+    bool is_surplus = band_surplus_on(c->band, c->self);
     check(confirmed->n <= RAFT_PEERS_MAX);
     for (uint32_t i = 0; i < confirmed->n; i++) {
         if (!counts(c, &c->holders[i])) continue;
         counted++;
+        if (confirmed->ids[i] == c->self) is_surplus = band_trims_on(c->band, c->self);
         if (!has_read(c, i)) band_add(&unread, confirmed->ids[i]);
     }
-    if (!band_surplus_on(c->band, c->self) || prefers_to_keep(c) || !suffice(c, counted))
+    if (!is_surplus || prefers_to_keep(c) || !suffice(c, counted))
         return (struct drop_decision){.verdict = DROP_REFUSED};
     if (!c->knows_confirmations) return (struct drop_decision){.verdict = DROP_AWAITS_LOG};
     if (!data__drop_needs_receipts(c)) return (struct drop_decision){.verdict = DROP_ALLOWED};
     /* After a pause, the receipts may have any age. The next review discards them. */
     if (c->now > c->receipts.reviewed_at + DROP_LAPSE_NS)
         return (struct drop_decision){.verdict = DROP_AWAITS_RECEIPTS};
-    if (unread.n && !(is_overdue(c) && suffice(c, counted - unread.n)))
+    if (band_has(&unread, c->self) || (unread.n && !(is_overdue(c) && suffice(c, counted - unread.n))))
         return (struct drop_decision){.verdict = DROP_AWAITS_RECEIPTS, .unread = unread};
     return (struct drop_decision){.verdict = DROP_ALLOWED};
 }

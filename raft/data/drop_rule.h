@@ -5,7 +5,10 @@
  * of space needs only the minimum number, and counts each reachable holder that is not known to have lost data.
  *
  * Unless the data is new (reading.h), all counted holders must also have just read it (receipts.h). A node that is
- * short of space settles for the minimum number of receipts after ten seconds. */
+ * short of space settles for the minimum number of receipts after ten seconds.
+ *
+ * The same rule lets a holder of a striped band drop all but its share, provided that it counts and has read that
+ * share itself. Columns count as their equivalent copies, and always need receipts. */
 #ifndef QFS_RAFT_DATA_DROP_RULE_H
 #define QFS_RAFT_DATA_DROP_RULE_H
 
@@ -62,6 +65,9 @@ struct drop_decision {
 
 struct drop_decision data__drop_decide(const struct drop_case *c);
 
-static inline bool data__drop_needs_receipts(const struct drop_case *c) { return c->is_old && c->is_stored; }
+static inline bool data__drop_needs_receipts(const struct drop_case *c)
+{
+    return (c->is_old || c->band->striped) && c->is_stored;
+}
 
 #endif

@@ -2,8 +2,9 @@
 #include "raft/data/data_priv.h"
 
 #define TIMEOUT_NS   (2 * NS_PER_S)
-#define NS_PER_BYTE  (2 * NS_PER_US) /* Outstanding requests extend the timeout as on a link of 4 Mbit/s. */
-#define HALVES_MIN   256u            /* A range is halved down to this if the peer does not locate its damage. */
+#define NS_PER_BYTE  (2 * NS_PER_US)   /* Outstanding requests extend the timeout as on a link of 4 Mbit/s. */
+#define RECHECK_NS   (250 * NS_PER_MS) /* whether a peer is still prompt */
+#define HALVES_MIN   256u              /* A range is halved down to this if the peer does not locate its damage. */
 #define COST_LEADER  (DATA_COST_AVOIDED / 2)
 #define COST_NO_COPY (2 * DATA_COST_AVOIDED)
 
@@ -19,6 +20,11 @@ static void expire_at(struct node_data *nd, uint64_t at)
     if (nd->fetcher.timer_at && nd->fetcher.timer_at <= at) return;
     nd->fetcher.timer_at = at;
     clock_arm(nd->clock, &nd->fetcher.timer, at);
+}
+
+static uint64_t due_at(const struct fetch *f)
+{
+    return min_u64(f->deadline, f->scope == FETCH_PROMPT_OWNERS ? clock_now(f->data->clock) + RECHECK_NS : UINT64_MAX);
 }
 
 static uint64_t asked_of(const struct node_data *nd, uint64_t peer)
@@ -51,7 +57,7 @@ static bool ask(struct fetch *f, uint32_t slot)
     f->at_peer = peer.id;
     f->received = peer.out->moved;
     f->deadline = clock_now(nd->clock) + TIMEOUT_NS + asked_of(nd, peer.id) * NS_PER_BYTE;
-    expire_at(nd, f->deadline);
+    expire_at(nd, due_at(f));
     return true;
 }
 
@@ -62,10 +68,18 @@ static bool find_band(const struct fetch *f, struct band *out)
     return f->settled && data__band_at(f->data, f->repair->request.range.index, out);
 }
 
+static bool is_in_scope(const struct fetch *f, uint64_t id)
+{
+    if (f->scope == FETCH_ALL || (f->scope == FETCH_HEARD_OR_OWNERS && band_has(&f->owners, id))) return true;
+    if (f->scope != FETCH_PROMPT_OWNERS) return data__peer_is_heard(f->data, id);
+    return band_has(&f->owners, id) && data__peer_is_prompt(f->data, id);
+}
+
 static uint64_t cost_of(const struct fetch *f, struct data_peer peer, const struct band_members *copies)
 {
     const struct node_data *nd = f->data;
     const struct repair_request *request = &f->repair->request;
+    if (!is_in_scope(f, peer.id)) return UINT64_MAX;
     if (request->probes) return peer.id == request->leader && peer.level >= LEVEL_0_8 ? 0 : UINT64_MAX;
     if (peer.id == request->leader) return 0;
     if (!peer.is_member) return 2 * COST_NO_COPY;
@@ -79,7 +93,7 @@ static uint32_t best_slot(const struct fetch *f)
 {
     const struct node_data *nd = f->data;
     struct band b;
-    struct band_members copies = find_band(f, &b) ? band_copies(&b) : (struct band_members){0};
+    struct band_members copies = f->scope == FETCH_ALL && find_band(f, &b) ? band_copies(&b) : f->owners;
     uint64_t least = UINT64_MAX;
     uint32_t best = DATA_PEERS;
     for (uint32_t slot = 0; slot < DATA_PEERS && !raft_forsaken(nd->core); slot++) {
@@ -107,7 +121,7 @@ static void list_silent(struct fetch *f)
     if (leader && !f->nmembers) band_add(&f->repair->silent, leader);
     for (const uint64_t *id = f->members; id < f->members + f->nmembers; id++)
         if (*id != f->data->cfg->id && !has_denied(f, *id) && (!banded || band_involves(&b, *id)))
-            band_add(&f->repair->silent, *id);
+            if (f->scope == FETCH_ALL || band_has(&f->owners, *id)) band_add(&f->repair->silent, *id);
 }
 
 /* An installation fetches only data that has no keepers in its checkpoint, whatever the old state says. */
@@ -127,14 +141,22 @@ static void ask_next(struct fetch *f)
     finish(f, moved || f->repair->silent.n ? -ENOTCONN : QE_GONE, (struct slice){0});
 }
 
-void data__fetch(struct node_data *nd, struct repair_fetch *repair)
+void data__fetch_column(struct node_data *nd, struct repair_fetch *repair, const struct band_members *owners,
+                        enum fetch_scope scope)
 {
     if (data__view(nd).stopped) return;
     struct fetch *f = xmalloc(sizeof *f);
     *f = (struct fetch){
         .data = nd, .repair = repair, .id = ++nd->fetcher.last_id, .settled = settled_generation(nd, &repair->request)};
+    f->scope = scope;
+    f->owners = *owners;
     list_push_back(&nd->fetcher.fetches, &f->link);
     ask_next(f);
+}
+
+void data__fetch(struct node_data *nd, struct repair_fetch *repair)
+{
+    data__fetch_column(nd, repair, &(struct band_members){0}, FETCH_ALL);
 }
 
 /* ---- replies ---- */
@@ -209,7 +231,7 @@ void data_peer_down(struct node_data *nd, uint64_t id)
 static void extend_while_receiving(struct fetch *f)
 {
     const struct conn *c = data__peer(f->data, f->at_peer).out;
-    if (!c || c->moved == f->received || best_slot(f) < DATA_PEERS) return;
+    if (!c || f->scope == FETCH_PROMPT_OWNERS || c->moved == f->received || best_slot(f) < DATA_PEERS) return;
     f->received = c->moved;
     f->deadline = clock_now(f->data->clock) + TIMEOUT_NS;
 }
@@ -223,8 +245,8 @@ static void expire(struct timer *timer)
     {
         struct fetch *f = container_of(l, struct fetch, link);
         if (f->deadline <= clock_now(nd->clock)) extend_while_receiving(f);
-        if (f->deadline > clock_now(nd->clock)) {
-            expire_at(nd, f->deadline);
+        if (f->deadline > clock_now(nd->clock) && (f->scope != FETCH_PROMPT_OWNERS || is_in_scope(f, f->at_peer))) {
+            expire_at(nd, due_at(f));
             continue;
         }
         nd->host.source_timed_out(nd->host.arg, f->at_peer);

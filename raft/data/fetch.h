@@ -21,10 +21,20 @@
 #define FETCH_PROBE 1u
 #define FETCH_SMALL 2u /* in its place: log_read.small. Releases 0.8.0 to 0.10.0 ignore it. */
 
+/* Who is asked. The last three are for a column, whose *owners* are the members that it is assigned to. */
+enum fetch_scope {
+    FETCH_ALL,
+    FETCH_PROMPT_OWNERS, /* and only for as long as data__peer_is_prompt() holds */
+    FETCH_HEARD,
+    FETCH_HEARD_OR_OWNERS,
+};
+
 struct fetch {
     struct list link;
     struct node_data *data;
     struct repair_fetch *repair;
+    enum fetch_scope scope;
+    struct band_members owners;
     uint64_t id, at_peer, deadline;
     uint64_t received; /* conn.moved when the deadline was set */
     uint32_t tried;    /* one bit for each slot of a peer */
@@ -46,5 +56,8 @@ struct fetcher {
 void data__fetch_init(struct node_data *nd);
 void data__fetch_free(struct node_data *nd);
 void data__fetch(struct node_data *nd, struct repair_fetch *repair);
+/* The same for a column. The denials of its owners suffice. */
+void data__fetch_column(struct node_data *nd, struct repair_fetch *repair, const struct band_members *owners,
+                        enum fetch_scope scope);
 
 #endif

@@ -30,6 +30,7 @@ struct cut {
 static void cut_at_live(void *ctx, uint32_t off, uint32_t len)
 {
     struct cut *c = ctx;
+    off += log_plane_of(c->off);
     uint64_t end = (uint64_t)off + len;
     if (off > c->off) c->n = (uint32_t)min_u64(c->n, off - c->off);
     if (off > c->off || end <= c->off) return;

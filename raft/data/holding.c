@@ -71,12 +71,22 @@ static enum band_holding finding_of(const struct duty *d)
     return d->state == DUTY_EXCUSED ? BAND_EXCUSED : BAND_LACKING;
 }
 
+static bool changes_row(const struct duty *d, enum band_holding finding)
+{
+    return d->differs[finding] && (finding != BAND_LACKING || !d->adds_share || d->lacks_old_share);
+}
+
+static bool is_new_parity(const struct duty *d, uint32_t off)
+{
+    return log_is_parity(off) && stripe_k_at(off) == d->new_k;
+}
+
 static bool is_fulfilled(const struct duty *d) { return d->state == DUTY_COMPLETE && !d->differs[BAND_COMPLETE]; }
 
 /* Starts or stops claiming, after a change of the duty or of its row. claim_step() also ends a fulfilled duty. */
 static void compare_with_row(struct node_data *nd, struct duty *d)
 {
-    bool differs = d->state != DUTY_UNCHECKED && d->state != DUTY_UNREAD && d->differs[finding_of(d)];
+    bool differs = d->state != DUTY_UNCHECKED && d->state != DUTY_UNREAD && changes_row(d, finding_of(d));
     if (differs && !list_empty(&d->claim_link)) return;
     list_remove(&d->claim_link);
     if (!differs && !is_fulfilled(d)) return;
@@ -130,8 +140,11 @@ static struct duty *duty_for(struct node_data *nd, const struct band *b)
     for (enum band_holding finding = BAND_LACKING; finding <= BAND_EXCUSED; finding++)
         d->differs[finding] = band_claim_differs(b, nd->cfg->id, finding);
     d->holds = band_has(&b->holders, nd->cfg->id);
-    d->copies = band_copies(b).n;
-    d->owed = band_owed_by(b, nd->cfg->id);
+    d->copies = band_equivalent(b->kept_code.k, band_copies(b).n);
+    d->owed = band_owed_by(b, nd->cfg->id) && !band_recodes(b);
+    const bool is_new = d->holds && !d->owed && !band_has(&b->confirmed, nd->cfg->id);
+    d->adds_share = is_new && band_has(&b->keepers, nd->cfg->id);
+    d->new_k = is_new ? b->code.k : 0;
     if (d->generation == b->generation) return d;
     d->generation = b->generation;
     d->verifies = must_verify(nd, b);
@@ -160,6 +173,8 @@ void data_band_changed(struct node_data *nd, const struct band *b)
     struct duty *d = duty_from(h, b->first);
     data__refill_note_band_entry(nd);
     data__damage_band_changed(nd, b);
+    if (band_recodes(b) && !b->confirmed.n) data__receipts_void(nd, b);
+    if (band_trims_on(b, nd->cfg->id)) data__surplus_review(nd, b->first, b->last);
     if (!band_involves(b, nd->cfg->id)) {
         for (; d && d->last <= b->last; d = duty_from(h, b->first)) duty_end(h, d);
         if (band_surplus_on(b, nd->cfg->id)) data__surplus_review(nd, b->first, b->last);
@@ -179,9 +194,16 @@ static struct duty *duty_at(struct node_data *nd, uint64_t index)
     return data__band_at(nd, index, &b) && band_involves(&b, nd->cfg->id) ? duty_for(nd, &b) : NULL;
 }
 
+static void note_old_loss(struct node_data *nd, struct duty *d)
+{
+    d->lacks_old_share = true;
+    if (d->adds_share) compare_with_row(nd, d);
+}
+
 void data__holding_lacks(struct node_data *nd, uint64_t index)
 {
-    const struct duty *d = duty_at(nd, index);
+    struct duty *d = duty_at(nd, index);
+    if (d) note_old_loss(nd, d);
     nd->holding.losses_pending |= d && d->state == DUTY_UNCHECKED;
 }
 
@@ -191,6 +213,7 @@ void data__holding_damaged(struct node_data *nd, uint64_t index, uint32_t bytes)
     if (!d || d->state == DUTY_UNCHECKED) return;
     if (d->serial == nd->holding.read->serial && d->reading == READING_NOW) return; /* end_check() counts it. */
     d->missing += bytes;
+    note_old_loss(nd, d);
     if (bytes || d->state == DUTY_COMPLETE || d->state == DUTY_UNREAD) enter(nd, d, DUTY_LACKING);
 }
 
@@ -220,7 +243,8 @@ static bool is_current(const struct node_data *nd, const struct duty *d)
 bool data__holding_may_lack(const struct node_data *nd)
 {
     for (const struct duty *d = duty_from(&nd->holding, 0); d; d = duty_from(&nd->holding, d->last + 1))
-        if ((d->owed || !d->holds) && (d->state == DUTY_UNCHECKED || d->state == DUTY_LACKING) && is_current(nd, d))
+        if ((d->owed || !d->holds || (d->adds_share && d->lacks_old_share)) &&
+            (d->state == DUTY_UNCHECKED || d->state == DUTY_LACKING) && is_current(nd, d))
             return true;
     return false;
 }
@@ -284,11 +308,20 @@ static uint32_t absent_bytes(const struct node_data *nd, const struct log_range 
 /* Examines the next ranges of the band, and leaves those to be verified in the batch. Returns their number. */
 static uint32_t check_some(struct node_data *nd, struct duty_check *c, struct duty *d)
 {
-    uint32_t count = log_list_used(nd->log, &c->at, d->last, c->batch);
+    uint32_t count = data__share_list(nd, &c->at, d->last, c->batch);
+    uint64_t searched = 0;
     c->singly = false;
     for (uint32_t i = 0; i < count; i++) {
         struct log_range r = c->batch[i];
         uint32_t absent = absent_bytes(nd, &r);
+        if (d->state == DUTY_UNCHECKED && is_new_parity(d, r.off)) {
+            d->has_unconfirmed_parity |= absent < r.n;
+            absent = r.n;
+        }
+        if (absent && d->adds_share && r.index != searched) {
+            d->lacks_old_share |= data__lacks_data_of(nd, r.index);
+            searched = r.index;
+        }
         d->missing += absent;
         if (absent == r.n) continue;
         bool is_old = !d->is_first || r.index <= nd->reading->old_until;
@@ -307,6 +340,7 @@ static void begin_check(struct duty_check *c, struct duty *d)
     c->at = (struct log_position){.index = d->first};
     c->nbatch = 0;
     d->missing = 0;
+    d->lacks_old_share = d->has_unconfirmed_parity = false;
 }
 
 /* Returns whether the node may have freed absent data itself, and knows of nothing else that would explain it. */
@@ -332,11 +366,12 @@ static void end_check(struct node_data *nd, struct duty *d)
 {
     bool has_absent = d->missing > 0; /* A range that is partly absent also fails its verification. */
     d->missing += data__damage_bytes(nd, d->first, d->last, DAMAGE_CORRUPT);
+    d->lacks_old_share |= has_damage(nd, d->first, d->last, DAMAGE_CORRUPT);
     if (!d->missing && (d->state == DUTY_UNREAD || d->verifies))
         data__receipts_send(nd, (struct index_span){d->first, d->last});
     plan_reading(nd, d);
     enter(nd, d, d->missing ? DUTY_LACKING : DUTY_COMPLETE);
-    d->in_doubt = has_absent && d->differs[BAND_LACKING] && may_have_freed(nd);
+    d->in_doubt = has_absent && changes_row(d, BAND_LACKING) && may_have_freed(nd);
     if (!d->in_doubt || d->holds) return;
     list_push_back(&nd->holding.incomplete, &d->link); /* for the one pass that settles the doubt */
     data__refill_poll(nd);
@@ -551,6 +586,12 @@ bool data__holding_wants(const struct node_data *nd, uint64_t last, uint64_t ser
     return duty_of(&nd->holding, last, serial);
 }
 
+bool data__holding_distrusts(const struct node_data *nd, uint64_t last, uint32_t off)
+{
+    const struct duty *d = log_is_parity(off) ? duty_from(&nd->holding, last) : NULL;
+    return d && d->has_unconfirmed_parity && is_new_parity(d, off);
+}
+
 void data__holding_stored(struct node_data *nd, uint64_t last, uint64_t serial, uint64_t bytes)
 {
     struct duty *d = duty_of(&nd->holding, last, serial);
@@ -563,6 +604,7 @@ void data__holding_fetched(struct node_data *nd, uint64_t last, uint64_t serial,
     if (!d) return;
     nd->holding.last_failed = result == PASS_FAILED;
     d->in_doubt = false;
+    d->has_unconfirmed_parity &= result == PASS_FAILED;
     if (!d->holds) list_remove(&d->link);
     d->failed_at = now(nd);
     d->backoff_ns = repair_backoff(d->backoff_ns, result == PASS_EXCUSED);
@@ -627,6 +669,6 @@ void data__holding_begin(struct node_data *nd)
     for (struct band b = {0}; data__band_from(nd, b.last + 1, &b);) {
         bool counted = band_holding_of(&b, nd->cfg->id) == BAND_COMPLETE && band_owed_by(&b, nd->cfg->id);
         bool is_in_doubt = nd->surplus.fenced || has_damage(nd, b.first, b.last, DAMAGE_CORRUPT);
-        if (band_involves(&b, nd->cfg->id) && (!counted || is_in_doubt)) duty_for(nd, &b);
+        if (band_involves(&b, nd->cfg->id) && (!counted || is_in_doubt || band_recodes(&b))) duty_for(nd, &b);
     }
 }

@@ -17,6 +17,9 @@
  * and reordered claims are therefore harmless, and a node retracts a confirmation that a lost disk has made false.
  * That includes a keeper whose band is moving away, because its copy counts until the move has ended.
  *
+ * A keeper whose code changes needs both its shares to confirm (share.h), but retracts only if it lacks the old one.
+ * Newly assigned parity is computed even if some is stored, because that may stem from a discarded history.
+ *
  * A full node frees deleted data without storing the deletion, so after a restart it misses data that no file needs.
  * Such a loss is in *doubt*: the node retracts nothing until a pass has asked the leader whether the data is deleted.
  * That pass fetches nothing, and is the only one that a mere keeper makes.
@@ -41,7 +44,10 @@ struct duty {
     bool differs[BAND_EXCUSED + 1]; /* whether each finding would change the row */
     bool holds; /* Otherwise the node is only a keeper, which checks the band but does not fetch it. */
     uint32_t copies;
-    bool owed; /* see band_owed_by() */
+    bool owed;                        /* The cluster already relies on all that the node has to confirm. */
+    bool adds_share, lacks_old_share; /* The first holds for a keeper that has yet to confirm a new code. */
+    uint8_t new_k;                    /* of a column that does not count yet, or 0 */
+    bool has_unconfirmed_parity;
     bool verifies;
     enum reading_need reading; /* that is still to be done */
     bool is_first;             /* The band has never settled. */
@@ -89,6 +95,8 @@ uint64_t data__holding_incoming(const struct node_data *nd); /* bytes that are s
  * doubt, and owed ones that have not been tried yet. */
 struct duty *data__holding_next(struct node_data *nd, bool urgent, uint64_t *due_at);
 bool data__holding_wants(const struct node_data *nd, uint64_t last, uint64_t serial); /* The pass is still of use. */
+/* Returns whether the pass over this band has to replace what is stored at this offset of an entry. */
+bool data__holding_distrusts(const struct node_data *nd, uint64_t last, uint32_t off);
 void data__holding_stored(struct node_data *nd, uint64_t last, uint64_t serial, uint64_t bytes);
 void data__holding_fetched(struct node_data *nd, uint64_t last, uint64_t serial, enum pass_result result);
 void data__send_claims(struct node_data *nd, struct slice claims); /* to the leader */

@@ -3,41 +3,51 @@
 
 #define LINGER_NS (5 * NS_PER_S)
 
+enum { KEY_MAX = 3 * ORDERED_MAX };
+
 struct lingering {
     uint64_t until;
-    uint32_t off, end; /* They enclose all lingering ranges of the entry. */
+    struct node_range range;
 };
 
-static struct slice key_of(uint8_t key[ORDERED_MAX], uint64_t index)
+struct data_linger {
+    struct timer timer;
+    struct omap *ranges; /* key_of() to struct lingering */
+};
+
+static struct slice key_of(uint8_t key[KEY_MAX], struct node_range range)
 {
-    return slice_of(key, store_ordered(key, index));
+    size_t len = store_ordered(key, range.index);
+    len += store_ordered(key + len, range.off);
+    return slice_of(key, len + store_ordered(key + len, range.n));
 }
 
-static bool find(const struct node_data *nd, uint64_t index, struct lingering *out)
+static struct lingering value_at(const struct omap_iter *it)
 {
-    uint8_t key[ORDERED_MAX];
-    struct slice value;
-    if (!nd->linger.entries || !omap_get(nd->linger.entries, key_of(key, index), &value)) return false;
-    memcpy(out, value.p, sizeof *out);
-    return true;
+    struct lingering l;
+    memcpy(&l, omap_iter_value(it).p, sizeof l);
+    return l;
+}
+
+static bool seek(const struct node_data *nd, uint64_t index, struct omap_iter *it)
+{
+    uint8_t key[KEY_MAX];
+    return nd->linger && omap_seek(it, nd->linger->ranges, key_of(key, (struct node_range){.index = index})) &&
+           value_at(it).range.index == index;
 }
 
 static void expire(struct timer *t)
 {
     struct node_data *nd = t->arg;
-    struct omap *before = omap_snapshot(nd->linger.entries);
+    struct omap *before = omap_snapshot(nd->linger->ranges);
     struct omap_iter it;
     for (omap_seek(&it, before, slice_of("", 1)); it.valid && !data__view(nd).stopped; omap_next(&it)) {
-        struct lingering l;
-        uint64_t index = 0;
-        memcpy(&l, omap_iter_value(&it).p, sizeof l);
-        load_ordered(omap_iter_key(&it), &index);
-        if (l.until > clock_now(nd->clock)) continue;
-        omap_del(nd->linger.entries, omap_iter_key(&it));
-        log_live_add(nd->log, index, -1);
+        if (value_at(&it).until > clock_now(nd->clock)) continue;
+        omap_del(nd->linger->ranges, omap_iter_key(&it));
+        log_live_add(nd->log, value_at(&it).range.index, -1);
     }
     omap_free(before);
-    if (omap_count(nd->linger.entries) && !data__view(nd).stopped)
+    if (omap_count(nd->linger->ranges) && !data__view(nd).stopped)
         clock_arm(nd->clock, t, clock_now(nd->clock) + LINGER_NS);
     else
         data_state_replaced(nd);
@@ -45,36 +55,52 @@ static void expire(struct timer *t)
 
 void data_linger(struct node_data *nd, struct node_range range)
 {
-    uint8_t key[ORDERED_MAX];
-    struct lingering l = {.off = UINT32_MAX};
-    if (!log_has(nd->log, range.index, range.off, range.n)) return;
-    if (!find(nd, range.index, &l)) log_live_add(nd->log, range.index, 1);
-    l.until = clock_now(nd->clock) + LINGER_NS;
-    l.off = (uint32_t)min_u64(l.off, range.off);
-    l.end = (uint32_t)max_u64(l.end, range.off + range.n);
-    if (!nd->linger.entries) {
-        nd->linger = (struct linger){.timer = {.fire = expire, .arg = nd}, .entries = omap_new()};
-        clock_arm(nd->clock, &nd->linger.timer, l.until);
+    uint8_t bytes[KEY_MAX];
+    struct band b;
+    const bool is_striped = data__band_at(nd, range.index, &b) && b.striped;
+    if (is_striped ? !data__stripe_at(nd, range.index, range.off, &range)
+                   : !log_has(nd->log, range.index, range.off, range.n))
+        return;
+    const struct lingering l = {clock_now(nd->clock) + LINGER_NS, range};
+    const struct slice key = key_of(bytes, range);
+    if (!nd->linger) {
+        nd->linger = xmalloc(sizeof *nd->linger);
+        *nd->linger = (struct data_linger){.timer = {.fire = expire, .arg = nd}, .ranges = omap_new()};
+        clock_arm(nd->clock, &nd->linger->timer, l.until);
     }
-    omap_put(nd->linger.entries, key_of(key, range.index), slice_of(&l, sizeof l));
+    if (!omap_get(nd->linger->ranges, key, &(struct slice){0})) log_live_add(nd->log, range.index, 1);
+    omap_put(nd->linger->ranges, key, slice_of(&l, sizeof l));
 }
 
-static void note_range(void *found, uint32_t off, uint32_t len) { *(bool *)found = true; }
-
-bool data_linger_ranges(struct node_data *nd, uint64_t index, void (*emit)(void *ctx, uint32_t off, uint32_t len),
-                        void *ctx)
+bool data__lingers(const struct node_data *nd, uint64_t index)
 {
-    struct lingering l;
-    bool live = false;
-    if (!find(nd, index, &l)) return false;
-    nd->sm->live_ranges(nd->sm->arg, index, note_range, &live);
-    if (!live) emit(ctx, l.off, l.end - l.off);
-    return !live;
+    struct omap_iter it;
+    return seek(nd, index, &it);
+}
+
+static void collect(void *all, uint32_t off, uint32_t len) { data_ranges_push(all, 0, off, len); }
+
+void data_live_ranges(const struct node_data *nd, uint64_t index, void (*emit)(void *ctx, uint32_t off, uint32_t len),
+                      void *ctx)
+{
+    struct ranges all = {0};
+    struct omap_iter it;
+    if (!seek(nd, index, &it)) {
+        nd->sm->live_ranges(nd->sm->arg, index, emit, ctx);
+        return;
+    }
+    for (; it.valid && value_at(&it).range.index == index; omap_next(&it))
+        collect(&all, value_at(&it).range.off, value_at(&it).range.n);
+    nd->sm->live_ranges(nd->sm->arg, index, collect, &all);
+    data_ranges_emit(&all, emit, ctx);
+    free(all.v);
 }
 
 void data_state_replaced(struct node_data *nd)
 {
-    clock_disarm(nd->clock, &nd->linger.timer);
-    omap_free(nd->linger.entries);
-    nd->linger.entries = NULL;
+    if (!nd->linger) return;
+    clock_disarm(nd->clock, &nd->linger->timer);
+    omap_free(nd->linger->ranges);
+    free(nd->linger);
+    nd->linger = NULL;
 }

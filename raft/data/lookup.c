@@ -21,6 +21,11 @@ static bool has_role(const struct node_data *nd, uint64_t index, uint64_t *until
     return index < b.first || !b.keepers.n || role(&b, nd->cfg->id);
 }
 
+bool data__omits(const struct node_data *nd, uint64_t index)
+{
+    return nd->omitted.last && index >= nd->omitted.first && index <= nd->omitted.last;
+}
+
 bool data__owes(const struct node_data *nd, uint64_t index, uint64_t *until)
 {
     const struct omitted *o = &nd->omitted;

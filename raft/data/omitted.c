@@ -7,11 +7,6 @@
 
 static uint64_t now(const struct node_data *nd) { return clock_now(nd->clock); }
 
-bool data__omits(const struct node_data *nd, uint64_t index)
-{
-    return nd->omitted.last && index >= nd->omitted.first && index <= nd->omitted.last;
-}
-
 struct search {
     const struct log *log;
     uint64_t index;
@@ -27,7 +22,7 @@ static void find_absent(void *ctx, uint32_t off, uint32_t len)
 bool data__lacks_data_of(const struct node_data *nd, uint64_t index)
 {
     struct search search = {.log = nd->log, .index = index};
-    nd->sm->live_ranges(nd->sm->arg, index, find_absent, &search);
+    data__share(&(struct data_share){.data = nd, .only_owed = true}, index, find_absent, &search);
     return search.lacks;
 }
 

@@ -20,7 +20,6 @@ struct node_data;
 
 void data__omitted_start(struct node_data *nd); /* finds the thin entries of the recovered log */
 void data__omitted_free(struct node_data *nd);
-bool data__omits(const struct node_data *nd, uint64_t index);
 bool data__lacks_data_of(const struct node_data *nd, uint64_t index); /* whether or not it is owed */
 /* Returns whether any data that the cluster expects of this node is absent. It walks the whole applied state. */
 bool data__lacks_owed_data(const struct node_data *nd);

@@ -70,7 +70,14 @@ static bool is_kept_here(const struct node_data *nd, uint64_t index, bool corrup
     struct band b;
     if (!corrupt && data__omits(nd, index)) return false;
     return !data__band_at(nd, index, &b) || (corrupt && band_involves(&b, nd->cfg->id)) ||
-           band_owed_by(&b, nd->cfg->id);
+           (band_owed_by(&b, nd->cfg->id) && !b.kept_code.k);
+}
+
+void data__payload_review(const struct node_data *nd, struct repair_request *part)
+{
+    struct band b;
+    if (data__band_at(nd, part->range.index, &b) && b.kept_code.k)
+        part->forwards = !part->corrupt || data__share_excludes(nd, part->range);
 }
 
 static void on_local_read(struct log_read *attempt, int err);

@@ -14,6 +14,8 @@ struct payload_reads {
 };
 
 void data__payload_init(struct node_data *nd);
+/* Decides again whether a part of a client's read is stored, because a read spans the columns of several members. */
+void data__payload_review(const struct node_data *nd, struct repair_request *part);
 void data__payload_free(struct node_data *nd);
 
 #endif

@@ -10,6 +10,16 @@ struct data_peer data__peer(const struct node_data *nd, uint64_t id)
     return (struct data_peer){0};
 }
 
+bool data__peer_is_heard(const struct node_data *nd, uint64_t id)
+{
+    return data__peer(nd, id).out && nd->host.report(nd->host.arg, id);
+}
+
+bool data__peer_is_prompt(const struct node_data *nd, uint64_t id)
+{
+    return data__peer_is_heard(nd, id) && nd->host.source_cost(nd->host.arg, id, 1) < DATA_COST_AVOIDED;
+}
+
 uint32_t data__members(const struct node_data *nd, uint64_t ids[RAFT_PEERS_MAX])
 {
     const struct raft_members *ms = raft_members_now(nd->core);

@@ -47,6 +47,16 @@ void data_ranges_add(struct ranges *rs, uint64_t index, uint32_t off, uint32_t l
     data_ranges_push(rs, index, off, len);
 }
 
+void data_ranges_emit(struct ranges *rs, void (*emit)(void *ctx, uint32_t off, uint32_t len), void *ctx)
+{
+    if (rs->n > 1) qsort(rs->v, rs->n, sizeof *rs->v, by_address);
+    for (size_t i = 0; i < rs->n;) {
+        uint32_t off = rs->v[i].off, end = off + rs->v[i].n;
+        while (++i < rs->n && rs->v[i].off < end) end = (uint32_t)max_u64(end, rs->v[i].off + rs->v[i].n);
+        emit(ctx, off, end - off);
+    }
+}
+
 uint64_t data_ranges_bytes(const struct ranges *rs)
 {
     uint64_t bytes = 0;

@@ -17,6 +17,8 @@ void data_ranges_push(struct ranges *rs, uint64_t index, uint32_t off, uint32_t 
 void data_ranges_join(struct ranges *rs);
 /* Adds to an unordered set, which is joined before it grows. */
 void data_ranges_add(struct ranges *rs, uint64_t index, uint32_t off, uint32_t len);
+/* Sorts the ranges of one entry, and emits them with the overlapping ones joined. */
+void data_ranges_emit(struct ranges *rs, void (*emit)(void *ctx, uint32_t off, uint32_t len), void *ctx);
 uint64_t data_ranges_bytes(const struct ranges *rs);
 
 #endif

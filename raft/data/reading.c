@@ -35,7 +35,7 @@ enum reading_need data__reading_need(const struct node_data *nd, const struct ba
 {
     enum reading_need need = READING_NONE;
     if (!band_has(&b->holders, nd->cfg->id) || band_has(&b->confirmed, nd->cfg->id)) return READING_NONE;
-    if (!b->keepers.n) return READING_NOW;
+    if (!b->keepers.n || band_recodes(b)) return READING_NOW;
     for (uint32_t slot = 0; slot < DATA_PEERS; slot++) {
         const struct data_peer peer = nd->host.peer(nd->host.arg, slot);
         if (!peer.is_member || !band_has(&b->keepers, peer.id) || band_has(&b->holders, peer.id)) continue;
@@ -47,6 +47,7 @@ enum reading_need data__reading_need(const struct node_data *nd, const struct ba
 
 bool data__reading_follows_fetch(const struct node_data *nd, const struct band *b)
 {
+    if (band_recodes(b)) return band_has(&b->holders, nd->cfg->id);
     if (!band_has(&b->holders, nd->cfg->id) || band_owed_by(b, nd->cfg->id)) return false;
     for (const uint64_t *id = b->keepers.ids; id < b->keepers.ids + b->keepers.n; id++)
         if (!band_has(&b->holders, *id) && !band_has(&b->lacking, *id) && nd->host.report(nd->host.arg, *id))

@@ -1,4 +1,5 @@
 /* receipts.c - see receipts.h. */
+#include "raft/data/audit.h"
 #include "raft/data/data_priv.h"
 
 #define VALID_NS     (60 * NS_PER_S)
@@ -66,21 +67,29 @@ bool data__span_decode(struct slice payload, struct index_span *out)
     return !r.bad && out->first <= out->last;
 }
 
-void data__receipts_send(struct node_data *nd, struct index_span band)
-{
-    for (uint32_t slot = 0; slot < DATA_PEERS; slot++)
-        send_span(nd->host.peer(nd->host.arg, slot), RAFT_FRAME_RECEIPT, band);
-}
-
-void data_receipt_received(struct node_data *nd, uint64_t member, struct slice payload)
+static void note_receipt(struct node_data *nd, uint64_t member, struct index_span band)
 {
     struct data_receipts *r = nd->reading->receipts;
-    struct index_span band;
-    if (!data__span_decode(payload, &band) || band_has(&r->doubted, member)) return;
+    if (band_has(&r->doubted, member)) return;
     struct collection c = load(nd, band);
     if (c.readers.n < RAFT_PEERS_MAX) band_add(&c.readers, member);
     save(r, band, c, c.is_open);
     if (c.is_open) nd->surplus.kept_at = 0; /* The review is due. */
+}
+
+/* A holder of a striped band needs its own receipt too, before it drops the other columns. */
+void data__receipts_send(struct node_data *nd, struct index_span band)
+{
+    struct band b;
+    for (uint32_t slot = 0; slot < DATA_PEERS; slot++)
+        send_span(nd->host.peer(nd->host.arg, slot), RAFT_FRAME_RECEIPT, band);
+    if (data__band_at(nd, band.last, &b) && b.striped) note_receipt(nd, nd->cfg->id, band);
+}
+
+void data_receipt_received(struct node_data *nd, uint64_t member, struct slice payload)
+{
+    struct index_span band;
+    if (data__span_decode(payload, &band)) note_receipt(nd, member, band);
 }
 
 /* ---- collecting ---- */
@@ -108,6 +117,7 @@ void data__receipts_ask(struct node_data *nd, const struct band *b, const struct
     if (!may_ask(nd, &c, is_urgent)) return;
     for (const uint64_t *id = holders->ids; id < holders->ids + holders->n; id++)
         if (!band_has(&r->doubted, *id)) send_span(data__peer(nd, *id), RAFT_FRAME_AUDIT, band);
+    if (band_has(holders, nd->cfg->id)) data__audit(nd, band);
     if (!c.asked_at) c.first_asked_at = now(nd);
     c.asked_at = now(nd);
     c.expires_at = now(nd) + VALID_NS;
@@ -160,6 +170,13 @@ void data__receipts_tick(struct node_data *nd)
         if (now(nd) > c.expires_at && !(c.asked_at && awaits_checkpoint(nd))) omap_del(r->bands, omap_iter_key(&it));
     }
     omap_free(before);
+}
+
+void data__receipts_void(struct node_data *nd, const struct band *b)
+{
+    const struct index_span band = {b->first, b->last};
+    data__receipts_stop_asking(nd, b);
+    omap_del(nd->reading->receipts->bands, slice_of(&band, sizeof band));
 }
 
 void data__receipts_forget(struct data_receipts *r)

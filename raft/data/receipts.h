@@ -14,8 +14,9 @@ struct data_receipts;
 
 struct data_receipts *data__receipts_new(void);
 void data__receipts_free(struct data_receipts *r);
-void data__receipts_tick(struct node_data *nd);      /* once a second */
-void data__receipts_forget(struct data_receipts *r); /* Copies may have returned with a disk. */
+void data__receipts_tick(struct node_data *nd);                       /* once a second */
+void data__receipts_forget(struct data_receipts *r);                  /* Copies may have returned with a disk. */
+void data__receipts_void(struct node_data *nd, const struct band *b); /* They concern another code. */
 void data__receipts_send(struct node_data *nd, struct index_span band);
 bool data__span_decode(struct slice payload, struct index_span *out); /* of AUDIT or RECEIPT */
 struct drop_receipts data__receipts_of(const struct node_data *nd, const struct band *b);

@@ -54,10 +54,11 @@ static void find_absent(void *ctx, uint32_t off, uint32_t len)
     struct node_data *nd = ctx;
     struct refill *r = &nd->refill;
     const struct log_read entry = {.index = r->cursor};
+    const bool is_void = r->band.last && data__holding_distrusts(nd, r->band.last, off);
     for (uint32_t end = off + len, run; off < end; off += run) {
         bool here;
         run = log_run(nd->log, &entry, off, (uint32_t)min_u64(end - off, REQUEST_BYTES), &here);
-        if (here) continue;
+        if (here && !is_void) continue;
         if (r->phase == REFILL_COUNT) {
             if (!r->counted) r->first_absent = r->cursor;
             r->counted += run;
@@ -73,6 +74,7 @@ static void walk(struct node_data *nd)
 {
     struct refill *r = &nd->refill;
     uint64_t last = r->band.last ? r->band.last : data__view(nd).applied, wanted_until = r->band.last;
+    struct data_share share = {.data = nd, .only_owed = !r->band.last};
     for (uint32_t i = 0; i < STEP_ENTRIES && r->queue.n < REPAIR_REQUESTS; i++) {
         r->cursor = log_next_payload(nd->log, r->cursor);
         if (r->cursor > last) {
@@ -83,7 +85,7 @@ static void walk(struct node_data *nd)
             r->cursor = wanted_until + 1;
             continue;
         }
-        nd->sm->live_ranges(nd->sm->arg, r->cursor, find_absent, nd);
+        data__share(&share, r->cursor, find_absent, nd);
         r->cursor++;
     }
 }
@@ -219,6 +221,7 @@ static void request_queued(struct node_data *nd, uint64_t allowance)
                                                          .range = next,
                                                          .leader = is_probing(r) ? r->band.probed : 0,
                                                          .spare_leader = is_busy(nd),
+                                                         .replaces = log_is_parity(next.off),
                                                          .forwards = is_probing(r),
                                                          .probes = is_probing(r)});
     }

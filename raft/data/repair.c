@@ -3,12 +3,15 @@
 
 #include <stdlib.h>
 
+#include "raft/log/damage.h"
+
 #define STORES_MAX      256u
 #define STORE_BYTES_MAX (32u * MIB) /* Half of it shares a sync, which is slow on a hard disk. */
 
 /* A client's read, which ends with the last of its parts. */
 struct ticket {
     struct log_read *read;
+    struct repair_failure *failure; /* may be NULL */
     uint32_t parts;
     int err;
 };
@@ -168,6 +171,8 @@ static void not_fetched(struct part *p, int err)
         report(p, err == QE_GONE ? REPAIR_LOST : REPAIR_WAITING);
     }
     if (p->ticket) p->ticket->err = err;
+    if (p->ticket && p->ticket->failure)
+        *p->ticket->failure = (struct repair_failure){range_of(p), p->fetch.obsolete, p->fetch.silent};
 }
 
 static void fetched(struct repair_fetch *fetch, int err, struct slice bytes)
@@ -229,13 +234,14 @@ static void find_copy(struct part *p)
         end(p);
     } else if (p->data) { /* It was supplied. */
         store(p);
-    } else if (p->local_run || p->fetch.request.cause == REPAIR_INSTALL) { /* The local entry may be another one. */
-        start_fetch(p);
+    } else if (p->local_run || p->fetch.request.replaces || p->fetch.request.cause == REPAIR_INSTALL) {
+        start_fetch(p); /* In an installation, the local entry may be another one. */
     } else {
         p->data = blob_new(range.n);
         p->read = (struct log_read){
             .index = range.index, .off = range.off, .n = range.n, .p = p->data->p, .done = read_locally, .arg = p};
-        log_read(p->queue->log, &p->read);
+        p->read.small = p->fetch.request.small;
+        (p->ticket && p->fetch.request.hurries ? log_read_promptly : log_read)(p->queue->log, &p->read);
     }
 }
 
@@ -356,6 +362,14 @@ void repair_read(struct repair_queue *q, struct log_read *read, int err, bool fo
     struct ticket *ticket = xmalloc(sizeof *ticket);
     *ticket = (struct ticket){.read = read};
     note_local_failure(enqueue(q, request, ticket), read, err);
+}
+
+void repair_gather(struct repair_queue *q, struct log_read *read, struct repair_failure *failure)
+{
+    const struct node_range range = {read->index, read->off, read->n};
+    struct ticket *ticket = xmalloc(sizeof *ticket);
+    *ticket = (struct ticket){.read = read, .failure = failure};
+    enqueue(q, (struct repair_request){.cause = REPAIR_READ, .range = range, .forwards = true}, ticket);
 }
 
 void repair_cancel(struct repair_queue *q, enum repair_cause cause)

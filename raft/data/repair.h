@@ -26,9 +26,11 @@ struct repair_request {
     uint64_t leader;   /* REPAIR_INSTALL: it is asked first, and says who the members are */
     bool spare_leader; /* The leader is asked last. */
     bool forwards;     /* The data is not stored. */
-    bool probes;  /* Only `leader` is asked, and only whether the range is deleted. It yields OBSOLETE or WAITING. */
-    bool small;   /* see log_read.small */
-    bool corrupt; /* The local copy is damaged, as opposed to absent. */
+    bool probes;   /* Only `leader` is asked, and only whether the range is deleted. It yields OBSOLETE or WAITING. */
+    bool small;    /* see log_read.small */
+    bool hurries;  /* The local read does not wait for a disk that stalls, because the fetch does so if it has to. */
+    bool replaces; /* The local copy is not read. */
+    bool corrupt;  /* The local copy is damaged, as opposed to absent. */
 };
 
 enum repair_outcome {
@@ -65,6 +67,13 @@ struct repair_fetch {
     struct band_members silent;
 };
 
+/* The first part of a read that could not be had. */
+struct repair_failure {
+    struct node_range range;
+    bool obsolete;
+    struct band_members silent;
+};
+
 struct repair_host {
     void *arg;
     void (*fetch)(void *arg, struct repair_fetch *fetch);
@@ -86,6 +95,8 @@ void repair_submit(struct repair_queue *q, struct repair_request request);
 void repair_supply(struct repair_queue *q, struct repair_request request, const uint8_t *bytes);
 /* Completes a read that has failed locally with `err`. It does not wait until the data is stored. */
 void repair_read(struct repair_queue *q, struct log_read *read, int err, bool forwards);
+/* Reads a range from wherever it is, and stores nothing. If that fails, it fills in `failure`. */
+void repair_gather(struct repair_queue *q, struct log_read *read, struct repair_failure *failure);
 /* The cause's requests yield no further results, but count in its load until they have ended. */
 void repair_cancel(struct repair_queue *q, enum repair_cause cause);
 struct repair_load repair_load(const struct repair_queue *q, enum repair_cause cause);

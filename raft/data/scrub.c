@@ -211,15 +211,19 @@ static void record_progress(struct node_data *nd)
     warn_if_too_slow(nd);
 }
 
-/* Data that has yet to arrive in a move, or that a thin entry has left out, is no damage. */
+/* Data that has yet to arrive in a move or a change of code, or that a thin entry has left out, is no damage. */
 static void omit_unfetched(struct node_data *nd)
 {
     struct scrub *s = &nd->scrub;
+    struct band b;
     uint64_t until;
     uint32_t kept = 0;
-    if (!s->nbatch || (data__owes(nd, s->batch[0].index, &until) && until >= s->batch[s->nbatch - 1].index)) return;
+    if (!s->nbatch) return;
+    const bool recodes = data__band_at(nd, s->batch[0].index, &b) && band_recodes(&b);
+    if (!recodes && data__owes(nd, s->batch[0].index, &until) && until >= s->batch[s->nbatch - 1].index) return;
     for (const struct log_range *r = s->batch; r < s->batch + s->nbatch; r++)
-        if (log_has(nd->log, r->index, r->off, r->n) || data__owes(nd, r->index, &until)) s->batch[kept++] = *r;
+        if (log_has(nd->log, r->index, r->off, r->n) || (!recodes && data__owes(nd, r->index, &until)))
+            s->batch[kept++] = *r;
     s->nbatch = kept;
 }
 
@@ -236,7 +240,7 @@ static void check_data(struct node_data *nd)
     }
     uint64_t until; /* A restart replays the entries after the checkpoint, whoever holds their data. */
     if (data__keeps(nd, s->next.index, &until) || s->next.index > data__view(nd).checkpoint)
-        s->nbatch = log_list_used(nd->log, &s->next, min_u64(until, last_entry(nd)), s->batch);
+        s->nbatch = data__share_list(nd, &s->next, min_u64(until, last_entry(nd)), s->batch);
     else
         s->next = (struct log_position){.index = min_u64(until, data__view(nd).checkpoint) + 1};
     omit_unfetched(nd);
@@ -312,7 +316,7 @@ static bool needs_repair(void *arg, struct node_range damaged)
 {
     struct node_data *nd = arg;
     uint64_t until;
-    bool wanted = is_live(nd, damaged) && data__keeps(nd, damaged.index, &until),
+    bool wanted = is_live(nd, damaged) && data__keeps(nd, damaged.index, &until) && !data__share_excludes(nd, damaged),
          replayed = damaged.index > data__view(nd).checkpoint;
     if (is_absent(nd, damaged)) return wanted;
     nd->scrub.renewal.needed |= wanted || replayed;

@@ -3,6 +3,7 @@
 #include "raft/data/data_priv.h"
 
 #define STEP_ENTRIES 4096u
+#define TRIM_COST    16u /* A search for the share of an entry counts as so many entries. */
 #define STEP_GAP_NS  (2 * NS_PER_MS)
 #define POLL_NS      (100 * NS_PER_MS)
 #define REVIEW_NS    (1 * NS_PER_S)
@@ -64,8 +65,9 @@ static struct drop_case case_of(const struct node_data *nd, const struct band *b
                           .is_old = index <= nd->reading->old_until,
                           .is_stored = log_stores_some(nd->log, index, index)};
     for (uint32_t i = 0; i < b->confirmed.n; i++) {
-        const struct data_peer peer = data__peer(nd, b->confirmed.ids[i]);
-        c.holders[i].report = peer.is_member ? nd->host.report(nd->host.arg, peer.id) : NULL;
+        const uint64_t id = b->confirmed.ids[i];
+        const struct data_peer peer = data__peer(nd, id);
+        c.holders[i].report = peer.is_member || id == c.self ? nd->host.report(nd->host.arg, id) : NULL;
         c.holders[i].predates_receipts = peer.out && peer.level < LEVEL_0_10;
     }
     return c;
@@ -137,6 +139,54 @@ static uint64_t drop(struct node_data *nd, const struct drop_case *c, uint64_t f
     return log_drop(nd->log, first, last, budget);
 }
 
+/* Most entries have one range, and this spares a start the search for it. */
+static bool has_size_of_share(const struct node_data *nd, const struct band *b, uint64_t index)
+{
+    uint64_t live, stored = log_stored_bytes(nd->log, index, &live);
+    const struct stripe stripe = {{.n = (uint32_t)live}, b->kept_code.k};
+    const int column = band_kept_column(b, nd->cfg->id);
+    return !stored || (column >= 0 && stored == stripe_column(stripe, (unsigned)column).n);
+}
+
+/* Drops the columns of an entry's dead ranges, of which its live count says nothing, and if the rule allows it the
+ * columns of other members. Returns false if the rule stands in the way. */
+static bool trim_entry(struct node_data *nd, struct data_share *share, uint64_t index, bool is_short)
+{
+    const struct band *b = &share->band;
+    const struct log_lister lister = {data__share, share};
+    if (data__lingers(nd, index) || log_is_moving(nd->log, index)) {
+        keep(nd, index, index);
+        return true;
+    }
+    const struct log_excess excess = log_excess(nd->log, index, lister);
+    if (excess.dead && (b->code.k || b->kept_code.k || b->former_k)) log_drop_dead(nd->log, index);
+    if (!excess.live || !band_trims_on(b, nd->cfg->id)) return true;
+    const struct drop_case c = case_of(nd, b, index, data__view(nd).applied, is_short);
+    if (decide(nd, &c) != DROP_ALLOWED) return false;
+    check(!band_recodes(b) && band_has(&b->keepers, nd->cfg->id) &&
+          (!c.is_stored || band_has(&c.receipts.readers, c.self)));
+    fallback_note_drop(&nd->fallback, data__view(nd).applied);
+    log_drop_unlisted(nd->log, index, lister);
+    if (nd->cfg->watch && nd->cfg->watch->trimmed) nd->cfg->watch->trimmed(nd->cfg->watch->arg, index);
+    return true;
+}
+
+/* Returns the index at which to continue. */
+static uint64_t trim(struct node_data *nd, const struct band *b, struct index_span span, uint32_t *budget)
+{
+    struct data_share share = {.data = nd, .band = *b};
+    const bool is_short = is_short_of_space(nd);
+    uint64_t index = span.first;
+    for (; *budget && (index = log_next_payload(nd->log, index)) <= span.last; index++) {
+        const bool is_trimmed = has_size_of_share(nd, b, index);
+        *budget -= (uint32_t)min_u64(*budget, is_trimmed ? 1 : TRIM_COST);
+        if (is_trimmed || trim_entry(nd, &share, index, is_short)) continue;
+        keep(nd, index, span.last);
+        return span.last + 1;
+    }
+    return min_u64(index, span.last + 1);
+}
+
 /* Returns false if the node has to wait. */
 static bool drop_some(struct node_data *nd, struct index_span *span, uint32_t *budget)
 {
@@ -149,7 +199,8 @@ static bool drop_some(struct node_data *nd, struct index_span *span, uint32_t *b
         return true;
     }
     if (!band_surplus_on(&b, nd->cfg->id)) {
-        span->first = b.last + 1;
+        const struct index_span part = {max_u64(span->first, b.first), min_u64(last, b.last)};
+        span->first = b.striped ? trim(nd, &b, part, budget) : b.last + 1;
         return true;
     }
     uint64_t first = max_u64(span->first, b.first);
@@ -185,6 +236,7 @@ void data__surplus_review(struct node_data *nd, uint64_t first, uint64_t last)
     struct band b;
     if (!data__band_from(nd, first, &b) || b.first > last) return;
     struct index_span span = {first, last};
+    if (top(s) && top(s)->first == first && top(s)->last == last) return;
     if (!top(s)) step_in(nd, 0);
     if (s->spans.n == SPANS_MAX * sizeof span) {
         buf_clear(&s->spans);
@@ -199,6 +251,13 @@ void data_log_trimmed(struct node_data *nd)
     nd->surplus.trimmed = log_first(nd->log);
 }
 
+void data_died(struct node_data *nd, uint64_t index)
+{
+    struct band b;
+    if (log_stores_some(nd->log, index, index) && data__band_at(nd, index, &b) && b.striped)
+        data__surplus_review(nd, index, index);
+}
+
 void data_set_standing(struct node_data *nd, enum raft_standing standing)
 {
     if (nd->surplus.fenced) nd->surplus.floor = log_last(nd->log);
@@ -208,9 +267,10 @@ void data_set_standing(struct node_data *nd, enum raft_standing standing)
 static bool is_out_of_reach(const struct node_data *nd, const struct band *b)
 {
     const struct band_members copies = band_copies(b);
+    struct band_members heard = {0};
     for (uint32_t i = 0; i < copies.n; i++)
-        if (nd->host.report(nd->host.arg, copies.ids[i])) return false;
-    return b->keepers.n && copies.n;
+        if (nd->host.report(nd->host.arg, copies.ids[i])) band_add(&heard, copies.ids[i]);
+    return b->keepers.n && copies.n && !band_has(&copies, nd->cfg->id) && !band_copies_among(b, &heard);
 }
 
 static void offer_copies(struct node_data *nd)

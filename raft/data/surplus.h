@@ -1,4 +1,5 @@
-/* surplus.h - deletes this node's copies of the bands that have settled on other members.
+/* surplus.h - deletes this node's copies of the bands that have settled on other members, and all but its share
+ * of the striped bands that it holds.
  *
  * drop_rule.h decides which copies may go. Any other copy is kept, serves reads, and is reviewed again.
  *

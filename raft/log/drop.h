@@ -2,7 +2,7 @@
 #ifndef QFS_RAFT_LOG_DROP_H
 #define QFS_RAFT_LOG_DROP_H
 
-#include "raft/log/log.h"
+#include "raft/log/verify.h"
 
 /* Deletes the stored bytes of the entries from `first` to `last`, which precede log_first(), and keeps their live
  * counts. It visits at most `*budget` entries, subtracts them, and returns the index at which to continue. */
@@ -13,6 +13,24 @@ bool log_stores_some(struct log *log, uint64_t first, uint64_t last);
 
 /* Skips a bounded number of these entries that have no such data, and returns the next index. */
 uint64_t log_skip_unstored(struct log *log, uint64_t first, uint64_t last);
+
+/* ---- columns; these functions concern one entry before log_first() ---- */
+
+/* Returns the bytes that are stored, including parity, and sets `live` to the entry's live count. */
+uint64_t log_stored_bytes(const struct log *log, uint64_t index, uint64_t *live);
+
+/* The stored bytes that a lister does not name. */
+struct log_excess {
+    uint64_t live, dead;
+};
+struct log_excess log_excess(struct log *log, uint64_t index, struct log_lister lister);
+
+/* Returns whether compaction is copying the entry. Bytes that are dropped meanwhile may then come back. */
+bool log_is_moving(const struct log *log, uint64_t index);
+void log_drop_dead(struct log *log, uint64_t index);
+void log_drop_unlisted(struct log *log, uint64_t index, struct log_lister lister);
+
+/* ---- space and durability ---- */
 
 /* Returns the part of log_capacity() that log_store() does not use, because a store is faulty. */
 uint64_t log_closed_to_moves(const struct log *log);

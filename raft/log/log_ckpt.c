@@ -340,7 +340,8 @@ static bool covered_step(struct log_ckpt *ck)
 }
 
 /* Writes some pieces of entries up to `last`; true: that was all. An install keeps all, its references are yet to come.
- * The data that was fetched for later thin entries is listed too, because recovery does not scan its segments again. */
+ * The data that was fetched for later thin entries is listed too, as is all parity, because recovery does not scan
+ * their segments again. */
 static bool local_step(struct log_ckpt *ck, const struct places *m, uint64_t last)
 {
     struct log *log = ck->log;
@@ -354,7 +355,7 @@ static bool local_step(struct log_ckpt *ck, const struct places *m, uint64_t las
         ck->at_index = p->index;
         ck->at_off = p->off + 1;
         if (p->seg == SEG_NONE || raft__seg_at(log, p->seg)->lost) continue;
-        if (p->off >= THIN_OFFSET || (p->index > last && !log_is_thin(log, p->index))) continue;
+        if (!log_is_parity(p->off) && (p->off >= THIN_OFFSET || (p->index > last && !log_is_thin(log, p->index)))) continue;
         if (asked != p->index) live = raft__place_live_of(m, p->index);
         asked = p->index;
         if (live == 0 && p->index <= last && !ck->install && log->gc.ready && !log->gc.sweeping && !log->gc.retains) continue;

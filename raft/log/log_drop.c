@@ -32,7 +32,8 @@ uint64_t log_skip_unstored(struct log *log, uint64_t first, uint64_t last)
         const struct piece *p =
             raft__place_seek(&log->places, first, 0, &it) ? raft__place_get(&log->places, &it) : NULL;
         if (!p || p->index > last) return last + 1;
-        if (p->seg != SEG_NONE && p->off < THIN_OFFSET && raft__place_live_of(&log->places, p->index)) return p->index;
+        if (p->seg != SEG_NONE && log_is_payload(p->off, 1) && raft__place_live_of(&log->places, p->index))
+            return p->index;
         first = p->index + 1;
     }
     return first;
@@ -42,6 +43,16 @@ bool log_stores_some(struct log *log, uint64_t first, uint64_t last)
 {
     uint64_t index = log_skip_unstored(log, first, last);
     return index <= last && log_skip_unstored(log, index, index) == index;
+}
+
+bool log_is_moving(const struct log *log, uint64_t index)
+{
+    struct place_at it;
+    raft__place_seek(&log->places, index, 0, &it);
+    for (const struct piece *p; (p = raft__place_get(&log->places, &it)) && p->index == index;
+         raft__place_next(&log->places, &it))
+        if (p->seg != SEG_NONE && p->seg == log->gc.victim) return true;
+    return false;
 }
 
 bool log_commit_recorded(struct log *log, struct log_commit_record *record, uint64_t index)

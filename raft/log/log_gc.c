@@ -172,11 +172,21 @@ static void emit(void *ctx, uint32_t off, uint32_t len)
     r->v[r->n++] = (struct range){off, len};
 }
 
-static void ask(struct log *log, struct ranges *r, uint64_t index)
+/* Repeats the ranges in each plane in which the entry has parity here. */
+static void add_planes(const struct log *log, struct ranges *r, uint64_t index)
 {
-    if (r->index == index) return;
-    r->index = index;
-    r->n = 0;
+    struct place_at it;
+    size_t count = r->n;
+    for (uint32_t plane = LOG_PARITY_OFFSET; raft__place_seek(&log->places, index, plane, &it); plane += LOG_PLANE_BYTES) {
+        const struct piece *p = raft__place_get(&log->places, &it);
+        if (p->index != index || !log_is_parity(p->off)) return;
+        plane = log_plane_of(p->off);
+        for (size_t i = 0; i < count; i++) emit(r, plane + r->v[i].off, r->v[i].len);
+    }
+}
+
+static void ask_state(struct log *log, struct ranges *r, uint64_t index)
+{
     if (index >= log->first || log->gc.retains) {       /* followers or `recover` may want it whole */
         emit(r, 0, LOG_ENTRY_MAX);
         return;
@@ -188,6 +198,15 @@ static void ask(struct log *log, struct ranges *r, uint64_t index)
     emit(r, 0, LOG_ENTRY_MAX);
 }
 
+static void ask(struct log *log, struct ranges *r, uint64_t index)
+{
+    if (r->index == index) return;
+    r->index = index;
+    r->n = 0;
+    ask_state(log, r, index);
+    add_planes(log, r, index);
+}
+
 /* ---- letting go ---- */
 
 struct naming {                         /* of an entry the ranges named so far */
@@ -195,13 +214,12 @@ struct naming {                         /* of an entry the ranges named so far *
     struct ranges named;
 };
 
-/* Of the entry's bytes only those that are named stay. */
-static void keep_named(struct log *log, uint64_t index, const struct ranges *r)
+/* Returns the stored parts of these ranges, which the caller frees. */
+static struct piece *pieces_within(struct log *log, uint64_t index, const struct ranges *r, size_t *count)
 {
     struct place_at it;
     struct piece *v = NULL;
     size_t n = 0, at = 0;
-    uint64_t live = raft__place_live_of(&log->places, index);
     raft__place_seek(&log->places, index, 0, &it);
     for (const struct piece *p; (p = raft__place_get(&log->places, &it)) && p->index == index; raft__place_next(&log->places, &it)) {
         while (at < r->n && r->v[at].off + r->v[at].len <= p->off) at++;
@@ -212,6 +230,16 @@ static void keep_named(struct log *log, uint64_t index, const struct ranges *r)
             v[n++] = (struct piece){.off = from, .len = to - from, .seg = p->seg, .pos = p->pos + (from - p->off)};
         }
     }
+    *count = n;
+    return v;
+}
+
+/* Of the entry's bytes only those that are named stay. */
+static void keep_named(struct log *log, uint64_t index, const struct ranges *r)
+{
+    size_t n;
+    struct piece *v = pieces_within(log, index, r, &n);
+    uint64_t live = raft__place_live_of(&log->places, index);
     raft__place_drop(log, &log->places, index);
     if (n) raft__place_put(log, &log->places, index, v, n, SEG_NONE);
     raft__place_live(log, &log->places, index, (int64_t)live);      /* the state here still refers to them */
@@ -226,6 +254,7 @@ static void keep_until(struct naming *x, uint64_t index)
     uint64_t at = x->named.index;
     while (raft__place_seek(m, at, 0, &it) && (at = raft__place_get(m, &it)->index) < min_u64(index, x->log->first)) {
         if (at != x->named.index) x->named.n = 0;
+        add_planes(x->log, &x->named, at);
         keep_named(x->log, at++, &x->named);
     }
     x->named.index = index;
@@ -247,6 +276,49 @@ void log_keep_only(struct log *log, void (*ranges)(void *arg, log_range_fn *emit
     free(x.named.v);
     log->tight_until = clock_now(log->clock) + TIGHT_NS;
     raft__gc_wake(log);
+}
+
+/* These two free the ranges. */
+static uint64_t bytes_within(struct log *log, uint64_t index, struct ranges r)
+{
+    size_t n;
+    uint64_t bytes = 0;
+    struct piece *v = pieces_within(log, index, &r, &n);
+    while (n) bytes += v[--n].len;
+    free(v);
+    free(r.v);
+    return bytes;
+}
+
+static void drop_outside(struct log *log, uint64_t index, struct ranges r)
+{
+    check(index < log->first);
+    keep_named(log, index, &r);
+    raft__gc_wake(log);
+    free(r.v);
+}
+
+struct log_excess log_excess(struct log *log, uint64_t index, struct log_lister lister)
+{
+    struct ranges live = {0}, listed = {0};
+    ask(log, &live, index);
+    lister.list(lister.arg, index, emit, &listed);
+    uint64_t count, bytes = bytes_within(log, index, live);
+    return (struct log_excess){.live = bytes - bytes_within(log, index, listed), .dead = log_stored_bytes(log, index, &count) - bytes};
+}
+
+void log_drop_dead(struct log *log, uint64_t index)
+{
+    struct ranges live = {0};
+    ask(log, &live, index);
+    drop_outside(log, index, live);
+}
+
+void log_drop_unlisted(struct log *log, uint64_t index, struct log_lister lister)
+{
+    struct ranges listed = {0};
+    lister.list(lister.arg, index, emit, &listed);
+    drop_outside(log, index, listed);
 }
 
 /* ---- copying ---- */

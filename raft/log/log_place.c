@@ -6,6 +6,7 @@
  * kept in an empty piece (SEG_NONE), so that no count is lost until a peer's copy comes.
  *
  * The map is an array of chunks of sorted pieces; new entries come at the end and fill chunks fully. */
+#include "raft/log/drop.h"
 #include "raft/log/log_priv.h"
 
 static int key_cmp(const struct piece *p, uint64_t index, uint32_t off)
@@ -14,7 +15,8 @@ static int key_cmp(const struct piece *p, uint64_t index, uint32_t off)
     return p->off < off ? -1 : p->off > off;
 }
 
-static uint64_t share(const struct piece *p) { return min_u64(p->live, p->len); }
+/* The live count does not include parity, whose pieces are dropped when their ranges die. */
+static uint64_t share(const struct piece *p) { return log_is_parity(p->off) ? p->len : min_u64(p->live, p->len); }
 
 static void count_in(struct log *log, const struct piece *p, bool in)
 {
@@ -392,6 +394,19 @@ uint64_t raft__place_live_of(const struct places *m, uint64_t index)
     return live;
 }
 
+uint64_t log_stored_bytes(const struct log *log, uint64_t index, uint64_t *live)
+{
+    struct place_at it;
+    uint64_t bytes = *live = 0;
+    raft__place_seek(&log->places, index, 0, &it);
+    for (const struct piece *p; (p = raft__place_get(&log->places, &it)) && p->index == index;
+         raft__place_next(&log->places, &it)) {
+        bytes += p->len;
+        *live += p->live;
+    }
+    return bytes;
+}
+
 void raft__place_zero_live(struct log *log, struct places *m)
 {
     for (size_t c = 0; c < m->n; c++)
@@ -401,6 +416,9 @@ void raft__place_zero_live(struct log *log, struct places *m)
         log->seg[i]->live = 0;
         raft__seg_touch(log, log->seg[i]);
     }
+    for (size_t c = 0; c < m->n; c++)
+        for (const struct piece *p = m->v[c]->v; p < m->v[c]->v + m->v[c]->n; p++)
+            if (share(p)) raft__seg_at(log, p->seg)->live += share(p);
     log->live_total = 0;
 }
 

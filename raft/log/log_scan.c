@@ -526,7 +526,8 @@ static void table_piece(void *arg, uint64_t seg, const struct piece *p)
     table_sort(t);
     struct seg *s = find_or_expect(t, seg);
     if (!s || p->len == 0) return;        /* freed since */
-    if (p->index > t->sc->base && !log_is_thin(t->sc->log, p->index)) return;
+    if (p->index > t->sc->base && !log_is_thin(t->sc->log, p->index) && !raft__is_recent_parity(t->sc->log, p->index, p->off))
+        return;
     if ((uint64_t)p->pos + p->len > (uint64_t)s->pages * PAGE_DATA || p->pos < PAGE_DATA) return;
     struct piece x = *p;
     x.seg = s->slot;
@@ -564,8 +565,9 @@ static void payload_batch(struct scan *sc, struct seg *s, uint32_t page, struct 
     uint32_t at;
     struct record r;
     while (raft__walk_next(walk, &r, &at)) {
-        if (r.kind != KIND_PIECE || r.len == 0 || (r.index > sc->base && !raft__is_partial(log, r.index))) continue;
-        if (raft__is_full(log, r.index)) continue;     /* the log has it, checked */
+        bool is_apart = raft__is_partial(log, r.index) || raft__is_recent_parity(log, r.index, r.off);
+        if (r.kind != KIND_PIECE || r.len == 0 || (r.index > sc->base && !is_apart)) continue;
+        if (raft__is_full(log, r.index) && !is_apart) continue;     /* the log has it, checked */
         struct piece p = {.off = r.off, .len = r.len, .seg = s->slot, .pos = page * PAGE_DATA + at};
         raft__place_put(log, &log->places, r.index, &p, 1, SEG_NONE);
         raft__seg_note(s, r.index);

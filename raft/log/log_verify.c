@@ -24,6 +24,11 @@ static void list_range(void *ctx, uint32_t off, uint32_t len)
     }
 }
 
+static void list_data(void *ctx, uint32_t off, uint32_t len)
+{
+    if (!log_is_parity(off)) list_range(ctx, off, len);
+}
+
 /* An entry whose live data is missing still has an empty piece, so the search finds it. */
 static bool seek_entry(const struct log *log, struct log_position *at, uint64_t last)
 {
@@ -34,14 +39,15 @@ static bool seek_entry(const struct log *log, struct log_position *at, uint64_t 
     return index <= last;
 }
 
-uint32_t log_list_used(struct log *log, struct log_position *at, uint64_t last, struct log_range out[LOG_VERIFY_RANGES])
+uint32_t log_list_used(struct log *log, struct log_lister lister, struct log_position *at, uint64_t last,
+                       struct log_range out[LOG_VERIFY_RANGES])
 {
     struct listing l = {.at = at, .out = out};
     for (uint32_t entries = 0; entries < STEP_ITEMS && seek_entry(log, at, last); entries++) {
         const struct ent *replayed = at->index > raft__ckpt_index(log) ? raft__ent(log, at->index) : NULL;
-        if (!replayed || replayed->kind == RAFT_THIN)
-            log->cfg.cb.live_ranges(log->cfg.cb.arg, at->index, list_range, &l);
+        if (replayed && replayed->kind == RAFT_THIN) lister.list(lister.arg, at->index, list_data, &l);
         if (replayed) list_range(&l, raft__body_offset(replayed->kind), replayed->len);
+        lister.list(lister.arg, at->index, list_range, &l); /* After a body, only parity is left. */
         if (is_full(&l)) break;
         *at = (struct log_position){.index = at->index + 1};
     }
@@ -61,6 +67,7 @@ static void find_overlap(void *ctx, uint32_t off, uint32_t len)
 
 bool log_is_live(struct log *log, struct log_range range)
 {
+    range.off -= log_plane_of(range.off);
     struct overlap o = {.range = range};
     log->cfg.cb.live_ranges(log->cfg.cb.arg, range.index, find_overlap, &o);
     return o.found;

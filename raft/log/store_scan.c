@@ -199,9 +199,10 @@ struct seg *raft__store_scanning(const struct store_dir *d) { return raft__seg_a
 
 static bool is_wanted(const struct log *log, const struct record *r)
 {
-    bool thin = raft__is_partial(log, r->index); /* It may not have been applied yet. */
-    if (r->kind != KIND_PIECE || r->len == 0 || (r->index >= log->first && !thin)) return false;
-    return !log->gc.ready || thin || raft__place_live_of(&log->places, r->index) != 0;
+    /* Such an entry may not have been applied yet. */
+    bool is_recent = raft__is_partial(log, r->index) || raft__is_recent_parity(log, r->index, r->off);
+    if (r->kind != KIND_PIECE || r->len == 0 || (r->index >= log->first && !is_recent)) return false;
+    return !log->gc.ready || is_recent || raft__place_live_of(&log->places, r->index) != 0;
 }
 
 static void take_piece(struct log *log, const struct piece *p)

@@ -76,7 +76,7 @@ void raft__thin_drop_body(struct log *log, uint64_t index)
 {
     for (struct place_at it; raft__place_seek(&log->places, index, THIN_OFFSET, &it);) {
         const struct piece *p = raft__place_get(&log->places, &it);
-        if (!p || p->index != index) return;
+        if (!p || p->index != index || log_is_parity(p->off)) return;
         raft__place_put(log, &log->places, index, NULL, 0, p->seg);
     }
 }

@@ -16,10 +16,16 @@ struct log_position {
     uint64_t index, off;
 };
 
+/* Names the file data and the parity of an entry that this node should have, in ascending order. */
+struct log_lister {
+    void (*list)(void *arg, uint64_t index, void (*emit)(void *ctx, uint32_t off, uint32_t len), void *ctx);
+    void *arg;
+};
+
 /* Lists about 1 MiB of the data in use, from *at up to entry `last`, and advances *at. That is file data, even if it is
  * missing here, and the entries that a restart would apply. The list may be empty before at->index has passed `last`.
  */
-uint32_t log_list_used(struct log *log, struct log_position *at, uint64_t last,
+uint32_t log_list_used(struct log *log, struct log_lister lister, struct log_position *at, uint64_t last,
                        struct log_range out[LOG_VERIFY_RANGES]);
 /* Returns whether the state machine refers to any byte of the range. */
 bool log_is_live(struct log *log, struct log_range range);

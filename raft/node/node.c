@@ -470,7 +470,7 @@ static void log_trimmed(void *arg, uint64_t first)
 static void log_live_ranges(void *arg, uint64_t index, void (*emit)(void *ctx, uint32_t off, uint32_t len), void *ctx)
 {
     struct node *n = arg;
-    if (!data_linger_ranges(n->data, index, emit, ctx)) n->sm.live_ranges(n->sm.arg, index, emit, ctx);
+    data_live_ranges(n->data, index, emit, ctx);
 }
 
 static void log_damaged(void *arg, uint64_t index, uint32_t off, uint32_t len)
@@ -750,6 +750,7 @@ void node_live_add(struct node *n, uint64_t index, int64_t delta)
 {
     log_live_add(n->log, index, delta);
     if (delta < 0) data_released(n->data, n->applied + 1);
+    if (delta < 0) data_died(n->data, index);
 }
 
 /* Logs and acknowledgements give half of the free space. */

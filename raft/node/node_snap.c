@@ -11,6 +11,7 @@
  * it can ever serve a read, drops the reference: it is counted and passed over. What is alive and no member has any more
  * is lost, and passed over, too; while a member may have it and does not answer, the install waits for that one. */
 #include "raft/node/node_priv.h"
+#include "raft/stripe.h"
 
 #include <stdio.h>
 
@@ -216,6 +217,12 @@ static void plan_range(void *ctx, uint64_t index, uint32_t off, uint32_t len)
     bool discarded = index > log_sure(n->log) && index <= log_last(n->log), newest = len > n->in.older_bytes;
     n->in.older_bytes -= min_u64(n->in.older_bytes, len);
     const struct band *b = incoming_band(n, index);
+    if (b && b->kept_code.k && band_owed_by(b, n->cfg.id)) {
+        const struct stripe stripe = {{index, off, len}, b->kept_code.k};
+        const struct node_range column = stripe_column(stripe, (unsigned)band_kept_column(b, n->cfg.id));
+        off = column.off;
+        len = column.n;
+    }
     if ((discarded || newest || !n->in.defers) && !(b && b->keepers.n)) {
         want_range(n, index, off, len);
     } else if ((!b || band_owed_by(b, n->cfg.id)) && !log_has(n->log, index, off, len)) {

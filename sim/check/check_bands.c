@@ -15,7 +15,8 @@ struct sim_bands {
     struct sim_cluster *cluster;
     struct kv__store *store; /* NULL until it is needed */
     uint64_t applied;
-    uint64_t destroyed_at[SIM_SERVERS_MAX]; /* No confirmation of a later generation was made with a lost disk. */
+    uint64_t destroyed_at[SIM_SERVERS_MAX];     /* No confirmation of a later generation was made with a lost disk. */
+    struct band_claim trimmed[SIM_SERVERS_MAX]; /* the band of its last trim, and its settled generation */
     struct sim_band_counts counts;
     struct sim_losses losses;
     char unsettled[128];
@@ -102,30 +103,69 @@ struct band_members sim_bands_keepers(struct sim_cluster *c, uint64_t index)
     return kv__band_from(newest(c)->map, index, &b) && b.first <= index && b.keepers.n ? b.keepers : all;
 }
 
-/* Returns how many of the ranges in these entries a running server has, and how many there are. */
-static size_t count_stored(const struct sim_server *s, uint64_t first, uint64_t last, size_t *all)
+/* What a server stores of each range of a band. A zeroed struct stands for a copy. */
+struct share {
+    unsigned k, column;
+};
+
+static struct share share_in(const struct sim_server *s, const struct band_members *set, const struct band_code *code)
+{
+    return (struct share){code->k, band_column_in(set, code, s->at + 1)};
+}
+
+static struct node_range part_of(struct node_range r, struct share share)
+{
+    return stripe_column((struct stripe){r, share.k}, share.column);
+}
+
+static bool stores(const struct sim_server *s, struct node_range r)
+{
+    return log_has(s->node->log, r.index, r.off, r.n);
+}
+
+/* Returns whether a running server has some column of these entries that is no part of `own`, which may be NULL. */
+static bool stores_other(const struct sim_server *s, uint64_t first, uint64_t last, const struct share *own)
 {
     struct ranges live = sim_bands_live(s->cluster, first, last);
-    size_t stored = 0;
-    for (size_t i = 0; i < live.n; i++) stored += log_has(s->node->log, live.v[i].index, live.v[i].off, live.v[i].n);
-    *all = live.n;
+    const bool is_striped = live.n && kv__band_is_striped(newest(s->cluster)->map, live.v[0].index);
+    bool found = false;
+    for (size_t i = 0; i < live.n; i++) {
+        const struct node_range mine = own ? part_of(live.v[i], *own) : (struct node_range){0};
+        found |= !own && stores(s, live.v[i]);
+        for (struct share other = {.k = BAND_K_MIN}; is_striped && other.k <= BAND_K_MAX; other.k++) {
+            for (other.column = 0; other.column < RAFT_PEERS_MAX; other.column++) {
+                const struct node_range r = part_of(live.v[i], other);
+                found |= (r.off < mine.off || r.off + r.n > mine.off + mine.n) && stores(s, r);
+            }
+        }
+    }
     free(live.v);
-    return stored;
+    return found;
+}
+
+static bool has_share(const struct sim_server *s, const struct band *b, const struct band_members *set,
+                      const struct band_code *code)
+{
+    if (!band_has(set, s->at + 1)) return true;
+    struct ranges live = sim_bands_live(s->cluster, b->first, b->last);
+    bool has = true;
+    for (size_t i = 0; i < live.n; i++) has &= stores(s, part_of(live.v[i], share_in(s, set, code)));
+    free(live.v);
+    return has;
 }
 
 static bool has_all(const struct sim_server *s, const struct band *b)
 {
-    size_t all;
-    return s->node && count_stored(s, b->first, b->last, &all) == all;
+    return s->node && has_share(s, b, &b->keepers, &b->kept_code) && has_share(s, b, &b->holders, &b->code);
 }
 
 /* ---- durable contents ---- */
 
 static void compare_range(const struct sim_server *s, struct sim_remains *remains, struct node_range r,
-                          const char *event)
+                          struct share share, const char *event)
 {
-    if (sim_is_lost(s->cluster, r) ||
-        sim_remains_have(remains, r, sim_applied_at(s->cluster->checks, r.index)->data->p))
+    if (sim_is_lost(s->cluster, r) || sim_remains_have_column(remains, (struct stripe){r, share.k}, share.column,
+                                                              sim_applied_at(s->cluster->checks, r.index)->data->p))
         return;
     if (!sim_is_destroyed(s, r))
         sim_fail(s->cluster, "%s, but after a power cut server %u would lack bytes %u+%u of entry %" PRIu64, event,
@@ -133,7 +173,8 @@ static void compare_range(const struct sim_server *s, struct sim_remains *remain
 }
 
 /* After a power cut, the server would know that entry `committed` is, and have the ranges. */
-static void check_durable(const struct sim_server *s, uint64_t committed, const struct ranges *live, const char *event)
+static void check_durable(const struct sim_server *s, uint64_t committed, const struct ranges *live, struct share share,
+                          const char *event)
 {
     struct sim_remains remains;
     if (s->suspect || s->cluster->opt.trusts_claims) return;
@@ -141,7 +182,7 @@ static void check_durable(const struct sim_server *s, uint64_t committed, const 
     if (log_sure(remains.log) < committed)
         sim_fail(s->cluster, "%s, but after a power cut it would not know the assignment at entry %" PRIu64, event,
                  committed);
-    for (size_t i = 0; i < live->n; i++) compare_range(s, &remains, live->v[i], event);
+    for (size_t i = 0; i < live->n; i++) compare_range(s, &remains, live->v[i], share, event);
     sim_remains_close(&remains);
 }
 
@@ -157,7 +198,9 @@ void sim_check_claim(const struct sim_server *s, const struct band_claim *claim)
     struct ranges live = sim_bands_live(c, b.first, b.last);
     if (sim_losses_of(c)->is_complete && claim->holding == BAND_COMPLETE && !has_all(s, &b))
         sim_fail(c, "%s, although it knows that it lacks data", event);
-    check_durable(s, b.generation, &live, event);
+    if (band_has(&b.holders, s->at + 1)) check_durable(s, b.generation, &live, share_in(s, &b.holders, &b.code), event);
+    if (band_has(&b.keepers, s->at + 1) && (band_recodes(&b) || !band_has(&b.holders, s->at + 1)))
+        check_durable(s, b.generation, &live, share_in(s, &b.keepers, &b.kept_code), event);
     c->bands->counts.confirmations += live.n > 0;
     free(live.v);
 }
@@ -168,17 +211,16 @@ static void check_keepers(const struct sim_server *s, const struct band *b, cons
     char event[64];
     snprintf(event, sizeof event, "server %u drops data of band %" PRIu64, s->at + 1, b->last);
     if (!b->keepers.n) sim_fail(c, "%s, which has never settled", event);
-    if (band_has(&b->keepers, s->at + 1) || band_has(&b->confirmed, s->at + 1))
-        sim_fail(c, "%s, which it has confirmed", event);
     for (uint32_t i = 0; i < b->keepers.n && !c->opt.loses_bands; i++) {
         uint64_t at = b->keepers.ids[i] - 1;
-        if (b->settled_generation > c->bands->destroyed_at[at]) check_durable(&c->servers[at], 0, live, event);
+        if (b->settled_generation > c->bands->destroyed_at[at])
+            check_durable(&c->servers[at], 0, live, share_in(&c->servers[at], &b->keepers, &b->kept_code), event);
     }
     for (size_t i = 0; i < live->n; i++) {
-        bool all_destroyed = !sim_is_lost(c, live->v[i]);
+        unsigned intact = 0;
         for (uint32_t k = 0; k < b->keepers.n; k++)
-            all_destroyed &= sim_is_destroyed(&c->servers[b->keepers.ids[k] - 1], live->v[i]);
-        sim_losses_of(c)->needs_review |= all_destroyed;
+            intact += !sim_is_destroyed(&c->servers[b->keepers.ids[k] - 1], live->v[i]);
+        sim_losses_of(c)->needs_review |= !sim_is_lost(c, live->v[i]) && !band_equivalent(b->kept_code.k, intact);
     }
     c->bands->counts.drops++;
 }
@@ -187,13 +229,34 @@ void sim_check_drop(const struct sim_server *s, uint64_t first, uint64_t last)
 {
     struct sim_cluster *c = s->cluster;
     struct band b;
-    size_t all;
-    if (s->gate.shut || !count_stored(s, first, last, &all)) return;
+    if (s->gate.shut || !stores_other(s, first, last, NULL)) return;
     struct ranges live = sim_bands_live(c, first, last);
     if (!kv__band_from(newest(c)->map, live.v[0].index, &b) || b.first > live.v[0].index ||
         b.last < live.v[live.n - 1].index)
         sim_fail(c, "server %u drops entries %" PRIu64 " to %" PRIu64 ", which are in no band", s->at + 1, first, last);
+    if (band_has(&b.keepers, s->at + 1) || band_has(&b.confirmed, s->at + 1))
+        sim_fail(c, "server %u drops data of band %" PRIu64 ", which it has confirmed", s->at + 1, b.last);
     check_keepers(s, &b, &live);
+    free(live.v);
+}
+
+/* Reading the disks is expensive, so that is done for the whole band at the first of its entries. */
+void sim_check_trim(const struct sim_server *s, uint64_t index)
+{
+    struct sim_cluster *c = s->cluster;
+    struct band_claim *known = &c->bands->trimmed[s->at];
+    struct band b;
+    if (s->gate.shut || !kv__band_from(newest(c)->map, index, &b) || b.first > index) return;
+    struct band entry = b;
+    entry.first = entry.last = index;
+    if (!band_has(&b.confirmed, s->at + 1)) entry.holders.n = 0;
+    if (!s->suspect && !c->bands->destroyed_at[s->at] && !sim_losses_of(c)->destroyed[s->at].n && !has_all(s, &entry))
+        sim_fail(c, "server %u has dropped its own column of entry %" PRIu64, s->at + 1, index);
+    if (known->last == b.last && known->generation == b.settled_generation) return;
+    *known = (struct band_claim){.last = b.last, .generation = b.settled_generation};
+    struct ranges live = sim_bands_live(c, b.first, b.last);
+    if (live.n) check_keepers(s, &b, &live);
+    c->bands->counts.trims++;
     free(live.v);
 }
 
@@ -228,22 +291,22 @@ static bool drain_lowers_copies(struct sim_cluster *c, const struct band *b)
     const struct kv_copies settings = kv__copies_load(newest(c)->map);
     bool drains = false;
     for (unsigned id = 1; id <= c->opt.n; id++) drains |= (kv__member_flags(newest(c)->map, id) & MEMBER_DRAINING) != 0;
-    return drains && b->holders.n < kv_copies_effective(&settings, c->opt.n, c->opt.n - (c->opt.witness != 0));
+    return drains && band_equivalent(b->code.k, b->holders.n) <
+                         kv_copies_effective(&settings, c->opt.n, c->opt.n - (c->opt.witness != 0));
 }
 
 static const char *fault_of(const struct sim_server *s, const struct band *b)
 {
-    size_t all;
+    const bool holds = band_has(&b->holders, s->at + 1);
+    const struct share own = holds ? share_in(s, &b->holders, &b->code) : (struct share){0};
     if (!s->node) return NULL;
-    if (band_has(&b->holders, s->at + 1)) {
-        if (band_holding_of(b, s->at + 1) != BAND_COMPLETE) return "has not confirmed";
-        return s->suspect || has_all(s, b) ? NULL : "lacks data of";
-    }
+    if (holds && band_holding_of(b, s->at + 1) != BAND_COMPLETE) return "has not confirmed";
+    if (holds && !s->suspect && !has_all(s, b)) return "lacks data of";
     if (kv__member_flags(newest(s->cluster)->map, s->at + 1) & MEMBER_DRAINING)
         return NULL; /* Its successor may die. */
-    if (drain_lowers_copies(s->cluster, b)) return NULL;
-    return count_stored(s, b->first, min_u64(b->last, log_first(s->node->log) - 1), &all) ? "has a surplus copy of"
-                                                                                          : NULL;
+    if (drain_lowers_copies(s->cluster, b) || (holds && !b->striped)) return NULL;
+    const uint64_t last = min_u64(b->last, log_first(s->node->log) - 1);
+    return stores_other(s, b->first, last, holds ? &own : NULL) ? "has a surplus copy of" : NULL;
 }
 
 static bool are_at_rest(struct sim_cluster *c)

@@ -11,7 +11,7 @@
 
 /* The events that involved live data. */
 struct sim_band_counts {
-    uint64_t confirmations, drops;
+    uint64_t confirmations, drops, trims;
 };
 
 struct sim_bands *sim_bands_new(struct sim_cluster *c);
@@ -24,6 +24,8 @@ struct sim_band_counts sim_bands_counts(const struct sim_cluster *c);
 void sim_check_claim(const struct sim_server *s, const struct band_claim *claim);
 /* A dropping server is no keeper and has not confirmed the band, and the keepers have the data durably. */
 void sim_check_drop(const struct sim_server *s, uint64_t first, uint64_t last);
+/* A server has dropped other columns. It and the other keepers still have their own. */
+void sim_check_trim(const struct sim_server *s, uint64_t index);
 
 /* Returns the live ranges of an applied entry, or none if its band has keepers. The caller frees `v`. */
 struct ranges sim_bands_unsettled(struct sim_cluster *c, uint64_t index);

@@ -346,6 +346,8 @@ static void on_claiming(void *arg, const struct band_claim *claim) { sim_check_c
 
 static void on_dropping(void *arg, uint64_t first, uint64_t last) { sim_check_drop(((struct seen *)arg)->server, first, last); }
 
+static void on_trimmed(void *arg, uint64_t index) { sim_check_trim(((struct seen *)arg)->server, index); }
+
 const struct node_watch *sim_checks_watch(struct sim_checks *k, struct sim_server *s)
 {
     struct seen *seen = &k->seen[s->at];
@@ -357,7 +359,8 @@ const struct node_watch *sim_checks_watch(struct sim_checks *k, struct sim_serve
                                       .applied = on_applied,
                                       .restored = on_applied,
                                       .claiming = on_claiming,
-                                      .dropping = on_dropping};
+                                      .dropping = on_dropping,
+                                      .trimmed = on_trimmed};
     return &seen->watch;
 }
 

@@ -53,11 +53,29 @@ int sim_remains_read(struct sim_remains *r, struct node_range range, uint8_t *ou
     return err;
 }
 
-bool sim_remains_have(struct sim_remains *r, struct node_range range, const uint8_t *entry)
+static bool has_bytes(struct sim_remains *r, struct node_range range, const uint8_t *expected)
 {
     uint8_t *bytes = xmalloc(range.n);
-    bool intact = sim_remains_read(r, range, bytes) == 0 && memcmp(bytes, entry + range.off, range.n) == 0;
+    bool intact = sim_remains_read(r, range, bytes) == 0 && memcmp(bytes, expected, range.n) == 0;
     free(bytes);
+    return intact;
+}
+
+bool sim_remains_have(struct sim_remains *r, struct node_range range, const uint8_t *entry)
+{
+    return has_bytes(r, range, entry + range.off);
+}
+
+bool sim_remains_have_column(struct sim_remains *r, struct stripe stripe, unsigned column, const uint8_t *entry)
+{
+    const struct node_range range = stripe_column(stripe, column);
+    const uint8_t *data[BAND_K_MAX];
+    if (!log_is_parity(range.off)) return sim_remains_have(r, range, entry);
+    uint8_t *parity = xmalloc(range.n);
+    for (unsigned j = 0; j < stripe.k; j++) data[j] = entry + stripe_column(stripe, j).off;
+    stripe_encode(stripe, column, stripe_rows_of(stripe, range), data, parity);
+    bool intact = has_bytes(r, range, parity);
+    free(parity);
     return intact;
 }
 

@@ -16,6 +16,16 @@ static struct band_members draw_holders(struct sim_assigner *a)
     return holders;
 }
 
+/* Adds the holders that the code needs. A band often keeps its code, so that columns also move. */
+static unsigned draw_code(struct sim_assigner *a, const struct band *b, struct band_members *holders)
+{
+    const struct sim_options *o = &a->cluster->opt;
+    uint64_t k =
+        prng_chance(&a->rng, 40) ? b->code.k : prng_between(&a->rng, 1, min_u64(o->n + 1 - o->copies, BAND_K_MAX));
+    while (holders->n + 1 < k + o->copies) band_add(holders, prng_between(&a->rng, 1, o->n));
+    return k < BAND_K_MIN ? 0 : (unsigned)k;
+}
+
 static struct band draw_band(struct sim_assigner *a, const struct kv__store *st)
 {
     struct band b = {0};
@@ -40,7 +50,9 @@ static struct kv_op draw_op(struct sim_assigner *a, const struct kv__store *st, 
         else
             *holders = next.holders;
     }
-    return kv_op_band_assign(b.first, b.last, holders, st->local.applied);
+    const bool codes = a->cluster->opt.placement.parity.on && st->level >= LEVEL_0_11;
+    const unsigned k = codes ? draw_code(a, &b, holders) : 0;
+    return kv_op_band_code(b.first, b.last, holders, k, st->local.applied);
 }
 
 static void act(struct sim_event *e)

@@ -1,6 +1,6 @@
 /* assigner.h - has the leader cut, move, merge and delete bands at random, which tries the mechanism harder than any
- * policy would. Each band gets at least sim_options.copies holders. In a run with sim_options.placement, it only stores
- * those settings. */
+ * policy would. Each band gets at least sim_options.copies holders, or as many equivalent copies if it is coded, which
+ * placement.parity permits. In a run with placement.copies, it only stores the settings. */
 #ifndef QFS_SIM_ASSIGNER_H
 #define QFS_SIM_ASSIGNER_H
 

@@ -4,7 +4,7 @@ foreach name : ['clock', 'net']
 endforeach
 
 foreach name : ['raft', 'cluster', 'damage', 'space', 'linear', 'member', 'cow', 'scrub', 'scale', 'levels', 'bands', 'thin',
-  'rollback']
+  'rollback', 'columns']
   test('sim-' + name, executable('test_sim_' + name, 'test_sim_' + name + '.c', dependencies: [sim_cluster_dep, cmocka]),
     suite: {'space': ['sim', 'slow'], 'damage': ['optimized', 'slow'], 'cluster': 'heavy'}.get(name, 'unit'), timeout: 600)
 endforeach

@@ -98,12 +98,22 @@ static uint64_t result_bytes(const struct run *r, struct slice key, const struct
     return ENTRY_BYTES + key.n + (returns_values(r) ? file->attr.size : 0);
 }
 
+/* A later step may delete the value, and the bounds of its stripes are then no longer known. */
+static void announce_pieces(const struct run *r, uint32_t from)
+{
+    const struct kv__store *st = r->st;
+    for (uint32_t i = from; st->cb.replies_with && i < r->res->npieces; i++)
+        if (r->res->pieces[i].index < kv__bands_open_first(st))
+            st->cb.replies_with(st->cb.arg, kv__piece_range(&r->res->pieces[i]));
+}
+
 static bool add_value(struct run *r, struct slice key, const struct fs_entry *file)
 {
     uint32_t pieces = r->res->npieces;
     if (!succeeded(r, kv__query_range(r->entries.fs, file->attr.ino, 0, (uint32_t)file->attr.size, r->res), key))
         return false;
     r->work_left -= 1 + r->res->npieces - pieces;
+    if (r->writer && r->writer->after) announce_pieces(r, pieces);
     if (!r->writer || kv__draft_list_bytes(r->res) <= DRAFT_LIST_MAX) return true;
     fail_at(r, KV_CAUSE_VALUE_TOO_BIG, 0, key);
     return false;
@@ -539,12 +549,8 @@ void kv__reading_free(struct kv__reading *reading)
 
 /* ---- drafts ---- */
 
-static void append_pieces(const struct kv__entry_writer *w, struct kv__result *res)
+static void append_pieces(struct kv__result *res)
 {
-    const struct kv__store *st = w->st;
-    for (const struct kv__piece *p = res->pieces; p < res->pieces + res->npieces; p++)
-        if (w->after && st->cb.replies_with && kv__bands_count(st) && p->index < kv__bands_open_first(st))
-            st->cb.replies_with(st->cb.arg, kv__piece_range(p));
     kv__draft_seal(res);
     res->reply.off |= KV__ENTRIES_DRAFT;
 }
@@ -553,7 +559,7 @@ bool kv__entries_change(const struct kv__entry_writer *w, const struct kv_op *op
 {
     struct kv__result res = {0};
     reply->status = run_request(w->st, w, op, &res);
-    if (res.npieces) append_pieces(w, &res);
+    if (res.npieces) append_pieces(&res);
     buf_clear(&w->st->draft);
     put_bytes(&w->st->draft, buf_slice(&res.data));
     reply->off = res.reply.off;

@@ -1,0 +1,314 @@
+/* rebuild.c - fetches a part of a data column, or rebuilds it from the same rows of K other columns; see coding.h.
+ *
+ * The sources are tried from the fastest to the slowest, so a silent member costs no time while the others suffice. If
+ * the keepers' code fails, the columns of the band's next and former codes are tried, which the checksums make safe.
+ * The part is lost when its own column has been denied, and so many others that fewer than K remain. */
+#include <inttypes.h>
+
+#include "raft/data/data_priv.h"
+
+/* The ways to get a column, in the order in which they are tried. */
+enum way { WAY_LOCAL_PROMPT, WAY_PROMPT, WAY_HEARD, WAY_LOCAL, WAY_ANY, WAYS };
+
+enum { CODES = 3 }; /* the keepers', the holders' and the former one */
+
+struct source {
+    struct rebuild *rebuild;
+    struct node_range range;
+    struct band_members owners;
+    enum way way; /* the next one */
+    bool is_pending, is_complete;
+    bool may_return; /* Somebody who may have it has not denied it. */
+    uint8_t *bytes;
+    struct log_read read;
+    struct repair_fetch fetch;
+};
+
+struct rebuild {
+    struct list link;
+    struct node_data *data;
+    struct repair_fetch *repair;
+    struct band band;
+    uint8_t codes[CODES];
+    unsigned tried_codes;
+    bool may_return; /* The silent members could still supply the part. */
+    bool is_advancing;
+
+    /* The attempt with one code. */
+    struct stripe stripe;
+    struct stripe_rows rows;
+    unsigned column, needed;
+    bool is_uneven; /* Some rows may fare better than others. */
+    struct source sources[RAFT_PEERS_MAX];
+};
+
+static void advance(struct rebuild *r);
+
+static void rebuild_free(struct rebuild *r)
+{
+    for (unsigned j = 0; j < RAFT_PEERS_MAX; j++) free(r->sources[j].bytes);
+    list_remove(&r->link);
+    free(r);
+}
+
+static void finish(struct rebuild *r, int err, struct slice bytes)
+{
+    r->repair->done(r->repair, err, bytes);
+    rebuild_free(r);
+}
+
+static struct source *target_of(struct rebuild *r) { return &r->sources[r->column]; }
+
+/* ---- one source ---- */
+
+static void source_read(struct log_read *read, int err)
+{
+    struct source *s = read->arg;
+    s->is_pending = false;
+    s->is_complete = !err;
+    s->rebuild->is_uneven |= err == QE_CORRUPT && read->run < read->n;
+    advance(s->rebuild);
+}
+
+static void source_fetched(struct repair_fetch *fetch, int err, struct slice bytes)
+{
+    struct source *s = container_of(fetch, struct source, fetch);
+    struct rebuild *r = s->rebuild;
+    s->is_pending = false;
+    s->is_complete = !err;
+    s->may_return = err == -ENOTCONN;
+    r->is_uneven |= err && fetch->split;
+    r->repair->obsolete |= fetch->obsolete;
+    if (!err && s == target_of(r)) { /* Nothing else is pending, so the bytes need no copy. */
+        check(!r->is_advancing);
+        finish(r, 0, bytes);
+        return;
+    }
+    if (!err && !s->bytes) s->bytes = xmalloc(bytes.n);
+    if (!err) memcpy(s->bytes, bytes.p, bytes.n);
+    advance(r);
+}
+
+static bool some_owner(const struct source *s, bool (*is)(const struct node_data *nd, uint64_t id))
+{
+    for (uint32_t i = 0; i < s->owners.n; i++)
+        if (is(s->rebuild->data, s->owners.ids[i])) return true;
+    return false;
+}
+
+/* The queue has already tried to read the part itself, but has not waited for a disk that stalls. */
+static bool is_worth_trying(struct source *s)
+{
+    struct rebuild *r = s->rebuild;
+    if (s->way == WAY_PROMPT) return some_owner(s, data__peer_is_prompt);
+    if (s->way == WAY_HEARD) return some_owner(s, data__peer_is_heard);
+    if (s->way == WAY_ANY) return true;
+    if (s == target_of(r) && (s->way == WAY_LOCAL_PROMPT || r->repair->request.corrupt)) return false;
+    return log_has(r->data->log, s->range.index, s->range.off, s->range.n);
+}
+
+static void start(struct source *s)
+{
+    struct node_data *nd = s->rebuild->data;
+    const struct repair_request *request = &s->rebuild->repair->request;
+    const enum way way = s->way++;
+    s->is_pending = true;
+    if (way == WAY_LOCAL_PROMPT || way == WAY_LOCAL) {
+        if (!s->bytes) s->bytes = xmalloc(s->range.n);
+        s->read = (struct log_read){.index = s->range.index,
+                                    .off = s->range.off,
+                                    .n = s->range.n,
+                                    .p = s->bytes,
+                                    .small = request->small,
+                                    .done = source_read,
+                                    .arg = s};
+        (way == WAY_LOCAL ? log_read : log_read_promptly)(nd->log, &s->read);
+        return;
+    }
+    s->fetch = (struct repair_fetch){.request = *request, .done = source_fetched};
+    s->fetch.request.range = s->range;
+    if (!stripe_is_split(s->rebuild->stripe))
+        data__fetch(nd, &s->fetch);
+    else
+        data__fetch_column(nd, &s->fetch, &s->owners,
+                           way == WAY_PROMPT  ? FETCH_PROMPT_OWNERS
+                           : way == WAY_HEARD ? FETCH_HEARD
+                                              : FETCH_HEARD_OR_OWNERS);
+}
+
+/* One fetch of the part itself is cheaper than a rebuild, even if a source of that is local. */
+static unsigned rank_of(struct source *s)
+{
+    if (s != target_of(s->rebuild)) return 2 * s->way + 1;
+    return s->way == WAY_PROMPT ? 0 : 2 * s->way;
+}
+
+static struct source *next_source(struct rebuild *r)
+{
+    struct source *best = NULL;
+    for (unsigned i = 0; i < RAFT_PEERS_MAX && !(best && rank_of(best) == 0); i++) {
+        struct source *s = &r->sources[i == 0 ? r->column : i - (i <= r->column)];
+        if (s->is_pending || s->is_complete) continue;
+        while (s->way < WAYS && !is_worth_trying(s)) s->way++;
+        if (s->way < WAYS && (!best || rank_of(s) < rank_of(best))) best = s;
+    }
+    return best;
+}
+
+/* ---- one code ---- */
+
+static void add_owners(struct rebuild *r, const struct band_members *set, const struct band_code *code)
+{
+    for (uint32_t i = 0; code->k == r->stripe.k && i < set->n; i++)
+        band_add(&r->sources[code->columns[i]].owners, set->ids[i]);
+}
+
+/* Returns false if the request has to be split first. With copies, the part itself is the only source. */
+static bool begin_code(struct rebuild *r)
+{
+    const struct node_range part = r->repair->request.range;
+    r->stripe.k = r->codes[r->tried_codes++];
+    r->needed = (unsigned)max_u64(r->stripe.k, 1);
+    r->column = r->stripe.k ? stripe_column_at(r->stripe, part.off) : 0;
+    r->is_uneven = false;
+    const struct node_range column = stripe_column(r->stripe, r->column);
+    if (part.off + part.n > column.off + column.n) {
+        r->repair->split = column.off + column.n - part.off;
+        return false;
+    }
+    r->rows = r->stripe.k ? stripe_rows_of(r->stripe, part) : (struct stripe_rows){0};
+    for (unsigned j = 0; j < RAFT_PEERS_MAX; j++) {
+        struct source *s = &r->sources[j];
+        free(s->bytes);
+        *s = (struct source){.rebuild = r, .range = part, .way = r->stripe.k || !j ? WAY_LOCAL_PROMPT : WAYS};
+        if (r->stripe.k && j != r->column) s->range = stripe_cells(r->stripe, j, r->rows);
+        s->is_complete = !s->range.n;
+        if (s->is_complete) s->bytes = xmalloc(1);
+    }
+    if (!r->stripe.k) return true;
+    add_owners(r, &r->band.keepers, &r->band.kept_code);
+    add_owners(r, &r->band.holders, &r->band.code);
+    return true;
+}
+
+/* Ends the request if the complete sources agree with their checksums. */
+static bool decode(struct rebuild *r)
+{
+    const struct node_range part = r->repair->request.range, cells = stripe_cells(r->stripe, r->column, r->rows);
+    const uint8_t *sources[RAFT_PEERS_MAX];
+    struct source *target = target_of(r);
+    for (unsigned j = 0; j < RAFT_PEERS_MAX; j++) sources[j] = r->sources[j].is_complete ? r->sources[j].bytes : NULL;
+    target->bytes = xrealloc(target->bytes, cells.n);
+    if (stripe_decode(r->stripe, r->column, r->rows, sources, target->bytes)) {
+        finish(r, 0, slice_of(target->bytes + (part.off - cells.off), part.n));
+        return true;
+    }
+    if (r->needed++ == r->stripe.k && r->rows.end - r->rows.first == 1)
+        trace_warn(r->data->trace, "entry %" PRIu64 ", bytes %u+%u: the rebuilt data does not match its checksum",
+                   part.index, part.off, part.n);
+    r->is_uneven = true;
+    return false;
+}
+
+static bool is_partly_here(const struct source *s)
+{
+    bool here;
+    const struct log_read entry = {.index = s->range.index};
+    return !s->is_complete && log_run(s->rebuild->data->log, &entry, s->range.off, s->range.n, &here) < s->range.n;
+}
+
+/* Returns the length of the first of two parts that are worth another attempt, or 0. */
+static uint32_t split_of(struct rebuild *r)
+{
+    const struct stripe_rows second = {(r->rows.first + r->rows.end) / 2, r->rows.end};
+    if (second.first == r->rows.first) return target_of(r)->fetch.split;
+    for (unsigned j = 0; j < RAFT_PEERS_MAX; j++) r->is_uneven |= is_partly_here(&r->sources[j]);
+    return r->is_uneven ? stripe_cells(r->stripe, r->column, second).off - r->repair->request.range.off : 0;
+}
+
+static void note_silent(struct rebuild *r)
+{
+    struct band_members *silent = &r->repair->silent;
+    unsigned possible = 0;
+    for (struct source *s = r->sources; s < r->sources + RAFT_PEERS_MAX; s++) {
+        s->may_return |= band_has(&s->owners, r->data->cfg->id) && log_may_regain_data(r->data->log);
+        possible += s->is_complete || s->may_return;
+        for (uint32_t i = 0; !s->is_complete && i < s->fetch.silent.n && silent->n < RAFT_PEERS_MAX; i++)
+            band_add(silent, s->fetch.silent.ids[i]);
+    }
+    r->may_return |= target_of(r)->may_return || possible >= r->needed;
+}
+
+/* Returns false if no other code is left, or if the request is to be split. */
+static bool next_code(struct rebuild *r)
+{
+    note_silent(r);
+    if (r->repair->obsolete || (r->repair->split = split_of(r))) return false;
+    while (r->tried_codes < CODES && memchr(r->codes, r->codes[r->tried_codes], r->tried_codes)) r->tried_codes++;
+    return r->tried_codes < CODES && begin_code(r);
+}
+
+/* ---- the request ---- */
+
+/* Data never counts as lost because its band has moved between two replies. */
+static void fail(struct rebuild *r)
+{
+    struct band b;
+    const bool moved =
+        !data__band_at(r->data, r->stripe.range.index, &b) || b.settled_generation != r->band.settled_generation;
+    finish(r, r->may_return || moved ? -ENOTCONN : QE_GONE, (struct slice){0});
+}
+
+/* A fetch may fail at once, and then calls this function again. */
+static void advance(struct rebuild *r)
+{
+    if (r->is_advancing) return;
+    for (r->is_advancing = true;;) {
+        struct source *target = target_of(r);
+        unsigned pending = 0, complete = 0;
+        for (const struct source *s = r->sources; s < r->sources + RAFT_PEERS_MAX; s++)
+            pending += s->is_pending, complete += s->is_complete;
+        if (target->is_complete) {
+            finish(r, 0, slice_of(target->bytes, target->range.n));
+            return;
+        }
+        if (complete == r->needed && decode(r)) return;
+        struct source *next = target->is_pending || complete + pending == r->needed ? NULL : next_source(r);
+        if (pending && (!next || next == target)) break;
+        if (next) {
+            start(next);
+        } else if (!next_code(r)) {
+            fail(r);
+            return;
+        }
+    }
+    r->is_advancing = false;
+}
+
+void data__rebuild(void *nd, struct repair_fetch *repair)
+{
+    struct node_range range = repair->request.range;
+    struct band b;
+    if (!data__band_at(nd, range.index, &b) || !b.striped || !data__stripe_at(nd, range.index, range.off, &range) ||
+        range.n < STRIPE_BYTES_MIN) {
+        data__fetch(nd, repair);
+        return;
+    }
+    struct rebuild *r = xmalloc(sizeof *r);
+    *r = (struct rebuild){.data = nd,
+                          .repair = repair,
+                          .band = b,
+                          .stripe.range = range,
+                          .codes = {b.kept_code.k, b.code.k, b.former_k ? b.former_k : b.code.k}};
+    list_push_back(&r->data->coding->rebuilds, &r->link);
+    repair->request.hurries = b.kept_code.k;
+    if (begin_code(r))
+        advance(r);
+    else
+        fail(r);
+}
+
+void data__rebuilds_free(struct data_coding *coding)
+{
+    list_for_each_safe(l, next, &coding->rebuilds) rebuild_free(container_of(l, struct rebuild, link));
+}
