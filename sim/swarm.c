@@ -8,6 +8,7 @@
 #include "raft/node/node_priv.h"
 #include "sim/workload/assigner.h"
 #include "sim/check/check_bands.h"
+#include "sim/check/check_copies.h"
 #include "sim/check/check_history.h"
 #include "sim/workload/feature_admin.h"
 #include "sim/stores.h"
@@ -234,12 +235,7 @@ static void check_range(void *ctx, uint64_t index, uint32_t off, uint32_t len)
 {
     struct sim_server *s = ctx;
     uint64_t until;
-    struct band b;
-    struct node_range r = {index, off, len};
-    if (!data__owes(s->node->data, index, &until)) return;
-    if (data__band_at(s->node->data, index, &b) && b.kept_code.k)
-        r = stripe_column((struct stripe){r, b.kept_code.k}, band_column_in(&b.keepers, &b.kept_code, s->at + 1));
-    if (!log_has(s->node->log, index, r.off, r.n))
+    if (data__owes(s->node->data, index, &until) && !sim_has_share(s, (struct node_range){index, off, len}))
         sim_fail(s->cluster, "server %u lacks bytes %u+%u of entry %llu, which belong to a file", s->at + 1, off, len,
                  ULL(index));
 }

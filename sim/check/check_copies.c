@@ -13,6 +13,14 @@ struct comparison {
     const char *event;
 };
 
+bool sim_has_share(const struct sim_server *s, struct node_range r)
+{
+    struct band b;
+    if (data__band_at(s->node->data, r.index, &b) && b.kept_code.k && band_has(&b.keepers, s->at + 1))
+        r = stripe_column((struct stripe){r, b.kept_code.k}, band_column_in(&b.keepers, &b.kept_code, s->at + 1));
+    return log_has(s->node->log, r.index, r.off, r.n);
+}
+
 static void compare_range(void *ctx, uint64_t index, uint32_t off, uint32_t len)
 {
     const struct comparison *x = ctx;
@@ -21,7 +29,8 @@ static void compare_range(void *ctx, uint64_t index, uint32_t off, uint32_t len)
     struct band b;
     if (x->copy->cluster->opt.trusts_claims && data__band_at(copy->data, index, &b) && b.keepers.n) return;
     if (!data__owes(copy->data, index, &until) || !data__owes(x->source->node->data, index, &until)) return;
-    if (index > copy->applied || log_has(copy->log, index, off, len) || !log_has(x->source->node->log, index, off, len))
+    if (index > copy->applied || sim_has_share(x->copy, (struct node_range){index, off, len}) ||
+        !log_has(x->source->node->log, index, off, len))
         return;
     if (sim_is_destroyed(x->source, (struct node_range){index, off, len})) return;
     sim_fail(x->copy->cluster, "server %u %s, but lacks bytes %u+%u of entry %" PRIu64 ", which server %u has",

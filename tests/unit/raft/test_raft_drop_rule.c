@@ -22,6 +22,8 @@ enum {
     UNSETTLED = 1 << 7,
     EXCUSED = 1 << 8,
     OWN_BAND = 1 << 9,
+    CODED = 1 << 10, /* as 2+1 */
+    TRIM = CODED | OWN_BAND,
 };
 
 struct row {
@@ -99,6 +101,24 @@ static const struct row rows[] = {
      .later_min = 3, .waited_ns = 90 * NS_PER_S},
     {"nor for the receipt of a dead holder", "cc-", "r-r", 3, 2, DROP_AWAITS_RECEIPTS, .asked = "3", .flags = SHORT,
      .waited_ns = 90 * NS_PER_S},
+
+    {"three columns make two copies", "ccc", "rrr", 2, 1, DROP_ALLOWED, .asked = "", .flags = CODED},
+    {"they do not make three", "ccc", "rrr", 3, 1, DROP_REFUSED, .asked = "", .flags = CODED},
+    {"two columns make one copy", "cc-", "rrr", 2, 1, DROP_ALLOWED, .asked = "", .flags = CODED | SHORT},
+    {"one column makes none", "c--", "rrr", 2, 1, DROP_REFUSED, .asked = "", .flags = CODED | SHORT},
+    {"one receipt proves none", "ccc", "r--", 2, 1, DROP_AWAITS_RECEIPTS, .asked = "34", .flags = CODED | SHORT,
+     .waited_ns = 90 * NS_PER_S},
+    {"new columns need receipts too", "ccc", "rr-", 2, 1, DROP_AWAITS_RECEIPTS, .asked = "4",
+     .flags = CODED | NEW_DATA},
+
+    {"a holder drops the other columns", "ccc", "rrr", 2, 1, DROP_ALLOWED, .asked = "", .flags = TRIM},
+    {"not before the code has settled", "ccc", "rrr", 2, 1, DROP_REFUSED, .asked = "", .flags = TRIM | UNSETTLED},
+    {"not with a lost range", "ccc", "rrr", 2, 1, DROP_REFUSED, .asked = "", .flags = TRIM | EXCUSED},
+    {"not while a column is away", "cc-", "rrr", 2, 1, DROP_REFUSED, .asked = "", .flags = TRIM},
+    {"not during its replay", "ccc", "rrr", 2, 1, DROP_AWAITS_LOG, .asked = "", .flags = TRIM | REPLAYING},
+    {"not while it retracts", "rcc", "rrr", 2, 1, DROP_REFUSED, .asked = "", .flags = TRIM | SHORT},
+    {"never before it has read its own", "ccc", "-rr", 2, 1, DROP_AWAITS_RECEIPTS, .asked = "2", .flags = TRIM | SHORT,
+     .waited_ns = 90 * NS_PER_S},
 };
 
 static const struct node_report *report_of(char letter)
@@ -136,6 +156,8 @@ static struct drop_decision decide(const struct row *r)
                           .knows_confirmations = !(r->flags & REPLAYING),
                           .is_old = !(r->flags & NEW_DATA),
                           .is_stored = !(r->flags & NOT_STORED)};
+    b.striped = r->flags & CODED;
+    if (b.striped) b.code = b.kept_code = (struct band_code){2, {0, 1, 2}};
     if (r->flags & UNSETTLED) band_add(&b.holders, 5);
     if (r->flags & EXCUSED) band_add(&b.excused, 4);
     for (uint32_t i = 0; i < three.n; i++) {
