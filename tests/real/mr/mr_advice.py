@@ -143,9 +143,8 @@ FOLLOWED = []
 # A new piece of advice in these files fails the test until it is followed here.
 SOURCES = ("mr/*.c", "mr/apps/*.c", "mr/input/*.c", "mr/job/*.c", "mr/shuffle/*.c", "mr/tables/*.c", "mr/task/map.c",
            "mr/task/part.c", "mr/job/plan/split.c", "mr/job/state/handoff.c", "cli/mr/mr.c", "cli/mr/mr_options.c")
-# old_jobs.py, mr_workers.py and mr_complete.py follow the first three. The last needs damaged map output.
-UNREACHED = ("an earlier release started", "ports needs a free port", "is a volume or a mount point",
-             "map task is damaged")
+# old_jobs.py, mr_workers.py and mr_complete.py follow these.
+UNREACHED = ("an earlier release started", "ports needs a free port", "is a volume or a mount point")
 
 
 def write_input(data):
@@ -228,6 +227,28 @@ class Advice(JobCase):
         self.mr("run", "--local", "--resume=out", "--memory=8M", status=1)
         self.mr("run", "--local", "--resume=out", *re.search(r"--memory \S+", self.said)[0].split())
         self.assertEqual(parts(), b"7\t" + b"x" * 99 + b"\n")
+
+    def test_damaged_map_output(self):
+        long_key = "b" * 70000  # Its map task exceeds the limit on file sizes, which leaves a job to resume.
+        job = "run", "--input=in", "--output=out", "--by=1", "--split-size=500", "--attempts=1"
+        where = "--workers=1", "--workdir=."
+        unnoticed = 0x105EC76F1 << 7  # A multiple of the polynomial of CRC32C changes no checksum.
+        for damage in 1 << 39, unnoticed:
+            self.setUp()
+            write("in", "Oslo\n" * 100 + long_key + "\n")
+            subprocess.run(["prlimit", "--fsize=65536", "--core=0", QFS, "mr", *job, *where], capture_output=True)
+            path, = (path for path in Path().rglob("*") if path.is_file() and path.read_bytes().startswith(b"QFSMRRUN")
+                     and b"Oslo" in path.read_bytes())
+            pair = b"Oslo" + bytes([100])
+            self.assertIn(pair, path.read_bytes())
+            path.write_bytes(path.read_bytes().replace(
+                pair, (int.from_bytes(pair, "little") ^ damage).to_bytes(len(pair), "little")))
+            self.mr("run", "--resume=out", *where, status=int(damage == unnoticed))
+            if damage == unnoticed:
+                self.assertIn("map task is damaged; start the job again", self.said)
+                self.assertFalse(os.path.exists("out"))
+                self.mr(*job, *where)
+            self.assertEqual(parts().decode(), f"Oslo\t100\n{long_key}\t1\n")
 
     def test_different_headers(self):
         write("in/a", "k,v\na,1\n")
