@@ -85,7 +85,8 @@ written for *--output-header*, for CSV output with *--header*, and for a next jo
 ## Periods
 
 A period such as *--by hour:ts* reads ISO times, times such as [31/May/2024:08:15:00 +0200], and seconds since 1970. Any other
-text makes the row bad. Where spaces divide the fields, the time of day and the zone may follow in the next
+text makes the row bad. A number such as 20240531 counts as seconds, with a warning.
+Where spaces divide the fields, the time of day and the zone may follow in the next
 fields. Periods are in UTC, and are written as 2024-05-31T06:15, 2024-05-31T06:00, 2024-05-31 and 2024-05.
 
 A column that has the very name hour:ts takes precedence. In JSON Lines, such a member must occur in the first MiB of the

@@ -194,12 +194,26 @@ static bool parse_apache(struct scan s, bool is_closed, struct slice rest, struc
     return end_with_zone(s, out);
 }
 
+/* As seconds, 2024 and 20240531 lie before 1974, and 202405310815 after 2285. Only an hour such as 2024053108 has the
+ * length of a present time. */
+static bool may_be_date(struct slice digits, int64_t seconds)
+{
+    if (digits.n != strlen("2024053108")) return seconds >= 1000 && digits.n != strlen("999999999");
+    if (digits.p[0] != '2' || digits.p[1] != '0') return false;
+    struct scan s = scan_of(digits);
+    int64_t year = get_year(&s, 0), month = get_pair(&s, 0, 12);
+    midnight_of(&s, year, month, get_pair(&s, 0, 31));
+    get_pair(&s, 0, 23);
+    return is_done(&s);
+}
+
 static bool parse_seconds(struct slice text, struct mr_log_time *out)
 {
     const int64_t too_many = 1000L * 1000 * 1000 * 1000;
     struct scan s = scan_of(text);
     int64_t seconds = 0;
     while (at_digit(&s) && seconds < too_many) seconds = 10 * seconds + (*s.p++ - '0');
+    out->is_dubious = may_be_date(slice_of(text.p, (size_t)(s.p - text.p)), seconds);
     if (s.p > text.p && skip(&s, '.'))
         while (at_digit(&s)) s.p++;
     if (!at_end(&s)) {
@@ -207,6 +221,7 @@ static bool parse_seconds(struct slice text, struct mr_log_time *out)
         char *copy = mr__str(text);
         long double value = strtold(copy, NULL);
         free(copy);
+        out->is_dubious = false;
         if (value <= -too_many || value >= too_many) return false;
         seconds = (int64_t)value - (value < (int64_t)value);
     }

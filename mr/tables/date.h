@@ -18,6 +18,7 @@ struct mr_log_time {
     int64_t minutes; /* since that fixed day, in UTC */
     bool is_shifted; /* It was written in another zone. */
     bool is_date;    /* It has no time of day. */
+    bool is_dubious; /* It was read as seconds, but may be a date such as 20240531. */
 };
 
 /* Reads an ISO time, one like Apache's [31/May/2024:08:15:00 +0200], or seconds since 1970. Where spaces divide the

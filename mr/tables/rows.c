@@ -337,11 +337,23 @@ static void warn_of_midnight(const struct mr_rows *r, enum mr_period period)
     buf_free(&text);
 }
 
+static void warn_of_seconds(const struct mr_rows *r, struct slice cell)
+{
+    const struct slice kind = slice_str("seconds");
+    struct buf *warnings = &r->task->counters->warnings, text = {0};
+    if (mr__warnings_have(buf_slice(warnings), kind)) return;
+    buf_printf(&text, "'%s' in %s counts as seconds since 1970; if it is a date, write it as 2024-05-31",
+               text_show(cell).text, r->task->path);
+    mr__warn_as(warnings, kind, buf_slice(&text));
+    buf_free(&text);
+}
+
 bool mr__rows_period(struct mr_rows *r, enum mr_period period, struct slice cell, struct slice rest, struct buf *out)
 {
     struct mr_log_time time;
     if (!mr__log_time_parse(cell, r->dialect.separator == ' ' ? &rest : NULL, &time)) return false;
     if (time.is_date && period < MR_DAY && r->task->counters) warn_of_midnight(r, period);
+    if (time.is_dubious && r->task->counters) warn_of_seconds(r, cell);
     if (time.is_shifted && !mr__tallies(r->account, MR_TALLY_SHIFTED)) mr__rows_tally(r, MR_TALLY_SHIFTED);
     mr__period_put(out, period, time);
     return true;

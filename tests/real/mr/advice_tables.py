@@ -53,6 +53,7 @@ FORMAT_ROWS = [
     (ALL, "k|v / a|1 / a|NA", SUM + " --columns k,v", "--missing v=NA reads", "+--missing v=NA", "a\t1\n"),
     (ALL, "k|v / a|1 / b|NA", "--columns k --where v>0", "--missing v=NA reads", "+--missing v=NA", "a\n"),
     (ALL, "t / 0 / NA", "--by day:t", "--missing t=NA reads", "+--missing t=NA", "\t1\n1970-01-01\t1\n"),
+    (ALL, "t / 20240531", "--by day:t", "write it as 2024-05-31", ("t / 2024-05-31", "--by day:t"), "2024-05-31\t1\n"),
     (ALL, "t / 0 / 1717143300000", "--by day:t", "--skip-bad N leaves", "+--skip-bad 1", "1970-01-01\t1\n"),
     (ALL, "k|v / NA|1 / a|NA", TOTAL + " --missing NA", "as in --missing COLUMN=TEXT", TOTAL + " --missing v=NA",
      "NA\t1\na\t0\n"),

@@ -183,7 +183,8 @@ class Periods(JobCase):
             for period, length in PERIODS.items():
                 keys = (time.astimezone(datetime.UTC).isoformat()[:length] + ":00" * (period == "hour")
                         for time in times)
-                self.assertEqual(self.job(*options, f"--by={period}:{column}"), counted(keys), (period, lines[1]))
+                result = self.job(*options, f"--by={period}:{column}", warning="since 1970" if column == "t" else None)
+                self.assertEqual(result, counted(keys), (period, lines[1]))
             self.assertEqual("converted to UTC" in self.said, column not in ("t", "1"))
 
     def test_other_keys_headers_and_empty_cells(self):
@@ -210,6 +211,14 @@ class Periods(JobCase):
             write("in", line)
             self.job(*options, "--by=hour:1", warning="a date without a readable time")
             self.assertEqual(self.job(*options, "--by=day:1"), b"2024-05-31\t1\n")
+
+    def test_a_date_of_digits_is_not_taken_for_seconds_in_silence(self):
+        for cell in ("2024", "202405", "240531", "20240531", "31052024", "[20240531]", "20240531.0815", "45443.5",
+                     "2024053108", "202405310815"):
+            write("in", f"1717143300\n{cell}\n")
+            self.job(BLANKS, "--by=day:1", warning=re.escape(cell) + ".* seconds since 1970")
+        write("in", "0\n-1\n999999999\n1717143300.5\n2024133108\n")
+        self.assertEqual(self.job("--by=month:1"), counted(["1970-01", "1969-12", "2001-09", "2024-05", "2034-02"]))
 
     def test_a_column_may_have_that_very_name(self):
         write("in/a", "day:t,t\nmon,0\n")
