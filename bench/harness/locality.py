@@ -27,7 +27,9 @@ BAND_IDLE_SECONDS = 5       # The leader makes a band of the data that it has ha
 SLOW_BYTES_PER_SECOND = 100 * 10**6 // 8
 # The size of a disk, in input files. Bands grow with the disks, and small ones are merged onto the same hosts.
 DISK_FILES = {"input on all hosts": 80, "input on two hosts": 8000}
-ROWS = {"grep": "--app=grep --set=pattern=^Zz|qq", "wc": "--app=wc", "wc-100mbit": "--app=wc"}
+# The first pattern is rare, as in the MapReduce paper. The output of the second has a twelfth of the input's size.
+ROWS = {"grep": "--app=grep --set=pattern=xyz", "grep-frequent": "--app=grep --set=pattern=^Zz|qq",
+        "wc": "--app=wc", "wc-100mbit": "--app=wc"}
 
 # It stands in for ssh. Each host has its own network, mount and directory for intermediate data.
 SSH = """#!/bin/sh
@@ -99,14 +101,16 @@ def compare(row: str, trial: Trial, ssh: Path, builds: list[Path], rounds: int) 
     if len(set(results)) > 1:
         raise Failure(f"the outputs of {row} differ")
     own, *old = (median(costs[n::len(builds)]) for n in range(len(builds)))
-    return [number(own.seconds), f"{own.traffic:.2f}",
+    output_share = len(results[0]) / (HOSTS * trial.source.stat().st_size)
+    return [number(own.seconds), f"{output_share:.3f}", f"{own.traffic:.2f}",
             *([f"{old[0].traffic:.2f}", f"{old[0].seconds / own.seconds:.2f}x"] if old else ["-", "-"])]
 
 
 def measure(args: argparse.Namespace, root: Path, settings: Settings) -> Iterator[str]:
     source = make_text(root, int(FILE_MIB * MIB * args.scale))
     builds = [settings.build, *([args.baseline] if args.baseline else [])]
-    table = [["Job", "Seconds", "Network bytes per byte", "The baseline's", "Speed against the baseline"]]
+    table = [["Job", "Seconds", "Output bytes per byte", "Network bytes per byte", "The baseline's",
+              "Speed against the baseline"]]
     for layout, disk_files in DISK_FILES.items():
         with contextlib.ExitStack() as stack:
             network = Network(HOSTS, args.rate, stack)
