@@ -12,8 +12,8 @@ quorumfs-mr-tables - summarize, join, filter and sort tables with MapReduce jobs
 
 # DESCRIPTION
 
-This page describes jobs that read or write tables: CSV, JSON Lines, and lines that are divided into fields.
-*quorumfs-mr*(1) has the options and rules that apply to all jobs.
+A table is CSV, JSON Lines, or lines that are divided into fields. *quorumfs-mr*(1) has the options and rules that apply
+to all jobs.
 
 A job needs no mapper if its options say what to do. With *--by* or *--compute* it is a summary, and with *--sort-key* a
 sort. With only *--where* or *--columns*, it copies the selected rows in their order, or gives them to *--reduce*.
@@ -22,7 +22,7 @@ sort. With only *--where* or *--columns*, it copies the selected rows in their o
 
 *--header*
 	Treat the first record of each file as a header. Commands receive it at the start of every split,
-	and applications never do. If the job names columns, the header may stand lower; see *Named columns*.
+	and applications never do. See also *Named columns*.
 
 *--columns* _LIST_
 	Give a built-in mapper only these columns, by name or number.
@@ -45,10 +45,10 @@ sort. With only *--where* or *--columns*, it copies the selected rows in their o
 	Start each part with the header of the input, or with _TEXT_.
 
 *--field-separator* _C_|*blanks*
-	The character between fields. Without it, a job that names columns finds the separator of each file.
-	With *blanks*, a built-in mapper other than join divides lines at runs of spaces and TABs, as *awk*(1) does. A
-	missing field is empty, and a header is always the first line. A sort or filter keeps the spacing of its lines, unless it has *--columns* or
-	*--missing*. A single space as _C_ causes a warning if a run of spaces moves a column that the job uses.
+	The character between fields. With *blanks*, a built-in mapper other than join divides lines at runs of spaces and
+	TABs, as *awk*(1) does. A missing field is empty, and a header is always the first line. A sort or filter keeps the
+	spacing of its lines, unless it has *--columns* or *--missing*. A single space as _C_ causes a warning if a run of
+	spaces moves a column that the job uses.
 
 *--keep-formulas*
 	Write every cell of CSV output unchanged, even if a spreadsheet would run it.

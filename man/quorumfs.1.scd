@@ -323,7 +323,7 @@ reloads its identity.
 
 *--ssd-cache* _SIZE_
 	Limit the copies that *--data* keeps of small files and databases on slower data disks, or delete them with *off*.
-	By default, they grow while half of its disk is free. See "Disks" in COPIES.md.
+	See "Disks" in COPIES.md.
 
 *--checkpoint* _SIZE_
 	Take a checkpoint after this much new log, or later if the checkpoint is
@@ -381,7 +381,7 @@ and after, and report their progress on standard error.
 	Move the data to the machine's other disks, and stop using _DIR_. This is refused if the data would not fit.
 
 *--dry-run*
-	Print the space before and after, and change nothing.
+	Only preview the change.
 
 *--force*
 	Give up a faulty disk that may have the only copy of some data, or start to empty one whose data may not fit.
@@ -699,8 +699,8 @@ of the tree. It reports a directory as changed only for its owner, permissions o
 	becomes visible to more users than in the snapshot. With *--to*, it refuses such an entry if the new parent
 	directory belongs to another user.
 
-	The command reads the files that it restores, names those that have lost data, and then exits with 1. For a single
-	file without *--from*, it takes the newest readable version. *--no-verify* omits the reading.
+	The command reads the files that it restores, names those that have lost data, and then exits with 1. For a single file
+	without *--from*, it takes the newest readable version. *--no-verify* omits the reading.
 
 	Without *--to*, a deleted hard link is restored as a link if the file still has another name, with the same
 	contents and permissions. The search for that name covers up to two million entries around the path.
