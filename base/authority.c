@@ -1,4 +1,11 @@
-/* authority.c - see authority.h. */
+/* authority.c - see authority.h.
+ *
+ * A token is `qfs1` and then, in unpadded lower-case base 32: the grant, a 16-byte secret, the comma-separated
+ * addresses, and the CRC-32C of these. The grant is u8 1, a 16-byte id, u8 role (1 read-only, 2 read-write, 3 admin,
+ * 4 node) and i64 expiry in seconds. A confined grant starts with u8 2 and ends with the text16 key of its volume. A
+ * replacing grant starts with u8 3 and ends with the u64 id of the member and a u8 that is 1 for a learner. The
+ * grant is the identity of a TLS 1.3 pre-shared key. The secret is the start of the HMAC-SHA-256, keyed with the CA
+ * key in PEM, of `quorumfs join token` and the grant. */
 #include "base/authority.h"
 
 #include <inttypes.h>

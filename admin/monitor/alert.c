@@ -1,4 +1,9 @@
-/* alert.c - see alert.h. docs/dev/FORMATS.md describes the state. */
+/* alert.c - see alert.h.
+ *
+ * The state file is a JSON object with the last delivered `verdict`, whether a message is `due`, and the known
+ * `problems`. Each has its `code`, `subject`, `node`, `text`, `phase`, highest `grade`, number of `starts`, and the
+ * time when it was last `seen`. Release 0.5.0 stored its last report as text. Unless that was `ok`, the first check
+ * after an upgrade sends a message. */
 #include "admin/monitor/alert.h"
 
 #include <stdlib.h>

@@ -1,4 +1,7 @@
-/* delta_record.c - the encoding of positions and records. See delta.h and docs/dev/FORMATS.md. */
+/* delta_record.c - the encoding of positions and records. See delta.h.
+ *
+ * All numbers are varints, and a name or value follows its length. A record has its kind and inode, and then
+ * whichever of these apply: name, value, length and offset, and the inode and offset of shared data. */
 #include "fs/snapshots/delta_walk.h"
 #include "fs/key.h"
 #include "fs/varint.h"

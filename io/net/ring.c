@@ -1,4 +1,9 @@
-/* ring.c - see ring.h. */
+/* ring.c - see ring.h.
+ *
+ * The memory file has a head of 64 KiB and then 11 MiB for payloads. The client writes two `u32` values at its
+ * start: 1 when it has mapped the file, and the number of notices that it has consumed. A notice is a frame of type
+ * 255 that stands for another frame. It has that frame's `u8` type, and the `u32` position, length and CRC32C of its
+ * payload. */
 #include "io/net/ring.h"
 
 #include <fcntl.h>

@@ -5,7 +5,7 @@
  * payload there, if it fits, and sends a notice with its place and checksum instead.
  *
  * Each connection has its own file, which the client cannot shorten. The node reads only two numbers from it, and wrong
- * ones cost the client its own replies. docs/dev/FORMATS.md has the layout. */
+ * ones cost the client its own replies. ring.c has the layout. */
 #ifndef QFS_IO_RING_H
 #define QFS_IO_RING_H
 

@@ -1,4 +1,8 @@
-/* enroll.c - the wire forms of kv/enroll.h. */
+/* enroll.c - the wire forms of kv/enroll.h.
+ *
+ * ENROLL has u8 kind (kv/enroll.h), u8 role, i64 seconds, text16 name, a 16-byte nonce or id, u64 node id, text16
+ * address, three text16 certificate requests in DER, and text16 volume. ENROLL_RESP has i32 status, i64 time, a
+ * member (u64 id, text16 address), u8 n, n members, bytes32 data, and three bytes32 certificates in PEM. */
 #include "kv/enroll.h"
 
 static void put_member(struct buf *out, const struct raft_member *m)

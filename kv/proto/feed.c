@@ -1,4 +1,8 @@
-/* feed.c - the encoding of the change feed. */
+/* feed.c - the encoding of the change feed.
+ *
+ * A *change* is the u64 revision and u32 position after it; u8 kind (kv/proto/feed.h); u8 flags (1 open for writing,
+ * 2 a close hint follows, 4 last name); u64 session and ino; u16 file type; and an entry, which is u64 directory and
+ * text16 name. A move adds the new entry, and the u64 ino and u16 type of an inode that it has replaced. */
 #include "kv/proto/feed.h"
 
 enum { FLAG_OPEN = 1, FLAG_HINTED = 2, FLAG_REMOVED = 4 };

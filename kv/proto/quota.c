@@ -1,4 +1,8 @@
-/* quota.c - see quota.h. */
+/* quota.c - see quota.h.
+ *
+ * QUOTA_LIST and QUOTA_GET return entries of u64 id (fs/accounts/account.h), three limits, the use, the unlinked
+ * files and the retained bytes; u8 given limits, refused; and the text16 key of a volume. QUOTA_GET leaves the key
+ * empty unless the accounts in its request may list every directory above the volume. */
 #include "kv/proto/quota.h"
 
 void kv_quota_encode(const struct kv_quota *entry, struct buf *out)

@@ -1,4 +1,9 @@
-/* snapshot.c - see snapshot.h. */
+/* snapshot.c - see snapshot.h.
+ *
+ * A *scan record* is a u8 kind followed by its fields, and kv/proto/snapshot.h describes their order. Kind 1 is an
+ * object: bytes32 path, bytes32 symlink target, attr and u8 chattr flags. Kind 2 is an extended attribute: bytes32
+ * name and value. Kind 3 is a range of data: u64 offset and length. Kind 4 ends the object, and kind 5 has an empty
+ * bytes32 and the bytes32 cursor for the next page. */
 #include "kv/proto/wire.h"
 
 void kv_scan_record_encode(const struct kv_scan_record *record, struct buf *out)

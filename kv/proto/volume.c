@@ -1,4 +1,8 @@
-/* volume.c - see volume.h. */
+/* volume.c - see volume.h.
+ *
+ * VOLUME_LIST returns entries of u64 id, the six amounts of a Q row as u64, and text16 key. Flag 1 requests one
+ * entry. With flag 2, bit 63 of the id marks a volume without snapshots. With flags 1 and 4, a confined client gets
+ * its own volume. */
 #include "kv/proto/volume.h"
 
 #include "kv/proto/ops.h"

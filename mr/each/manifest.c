@@ -1,4 +1,14 @@
-/* manifest.c - see manifest.h. */
+/* manifest.c - see manifest.h.
+ *
+ * In the output of --update, .mr-update/manifest is the line `quorumfs mr manifest 2` and then records of a u32 CRC
+ * and a bytes32 body. A body is bytes32 input; u64 stamp, version, digest, recipe, scripts (mr/each/manifest.h); and
+ * bytes32 results. A result is bytes32 name and u8 directory, and otherwise also u64 size and i64 mtime. Names
+ * include their NUL. The digest of an update also covers the contents of an input of up to 256 MiB. A body may end
+ * with a bytes32 origin: bytes32 input directory and mount point, and u64 hashes that identify that directory and
+ * the filesystem (mr/each/origin.c). Since 0.9.0, it may end with a bytes32 earlier directory that still had the
+ * input. Version 1, which 0.7.0 wrote, has no origins, and is rewritten before its first new record. An origin that
+ * was taken from a job's directory has the filesystem 0. The entry with the empty input has an origin if the inputs
+ * of its plain job were recorded. */
 #include "mr/each/manifest.h"
 
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 /* manifest.h - what `mr each --update` has made from each input. It is stored as a log of entries, in which the last
- * one for an input counts (docs/dev/FORMATS.md). Nothing here does I/O. */
+ * one for an input counts (manifest.c). Nothing here does I/O. */
 #ifndef QFS_MR_EACH_MANIFEST_H
 #define QFS_MR_EACH_MANIFEST_H
 

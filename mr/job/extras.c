@@ -1,4 +1,46 @@
-/* extras.c - see extras.h. */
+/* extras.c - see extras.h.
+ *
+ * The *extras* are u32 map tasks; u8 force, normalize text, raw input, header, mapper sorts, map-only, compression;
+ * bytes32 encoding; u8 n, n x (u32 start field, start character, end field, end character, flags of
+ * mr/job/sortkey.h). A job that 0.1.0 started has none, and keeps that release's input rules. Tagged fields follow,
+ * each a u8 tag and a bytes32 value, in ascending order. A job that 0.2.0 started has none, and likewise keeps its
+ * rules. The tags are:
+ *
+ *  1. This tag is empty and always present.
+ *  2. u8 the mapper feeds `sum`, `min`, `max` or `mean`; u32 lines of a record, records of a task
+ *  3. u8 CSV escape, copy the header; bytes32 columns, first file with a header, that header, output header, and the
+ *     text of each sort key
+ *  4. u32 1 + the epoch whose `files-N` to use (0 in stored jobs); bytes32 path of each --file
+ *  5. u8 --stateful
+ *  6. In a chain: u8 the parts omit the header, the input is the previous job's CSV
+ *  7. u8 --pipefail
+ *  8. u8 --backup-attempts
+ *  9. u8 a command gets whole files in pieces
+ * 10. u16 the coordinator's umask (absent in stored jobs)
+ * 11. The words of the command of `mr each`, each with a NUL. Such a job has 0 reducers.
+ * 12. u8 the reducer gets the lines of `sort` or `grep` without their keys
+ * 13. u8 the input was selected by patterns or a list
+ * 14. For --update: u64 recipe (a hash of the command, --set and --file), hash of the scripts; u8 --delete
+ * 15. u32 --grace in milliseconds
+ *
+ * Tag 17 defines a join: u8 kind (1 inner, 2 left, 3 anti), the result has quotes. For the input and then the other
+ * table, it has bytes32 key columns, header; u32 columns, printed columns. For the other table it continues with
+ * bytes32 paths, each with a NUL; u8 separator, CSV, escape, find the separator, normalize text, raw input; bytes32
+ * encoding; u32 files, map tasks; u64 rows, bytes in memory. That table has the first files and map tasks of the
+ * plan. In a map-only join it has no tasks, and each map task lists its files last.
+ *
+ * Tag 18 has u8 --split-size auto, --reducers auto, --growing; and the u32 number of workers that the plan fits.
+ *
+ * Tag 20 says how tables are read: u8 find each file's header (0 never, 1 if the job names columns, 2 always), find
+ * its separator, --decimal-mark (0 none, 1 point, 2 comma, 3 either). A job without it reads the first line as the
+ * header. The layout of a file is not stored, because each task derives it from the file's start. Tag 21 selects CSV
+ * output: u8 enum cell_source of mr/tables/cells.h, --keep-formulas. Tag 22 has bytes32 --by, --compute, --missing,
+ * and the conditions of --where, each with a NUL; and u64 --limit. Tag 23 is a u8 1 for a job of a chain that joins
+ * or skips rows, and so examines their numbers for the next job. Since 0.10.0, a numeric sort key that names its
+ * column has the flag SORT_CELL of mr/job/sortkey.h. A job with the input format 5, JSON Lines, always has tag 22.
+ * That tag ends with a u8 of flags unless they are 0: 1 --field-separator blanks, and since 0.11.0, 2 missing fields
+ * are empty, 4 --by has periods, and 8 a summary has sort keys. With 8, bytes32 their texts, each with a NUL, and u8
+ * n, n x sort key follow. */
 #include "mr/job/extras.h"
 
 #include <ctype.h>

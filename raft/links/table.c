@@ -1,4 +1,9 @@
-/* table.c - see table.h. docs/dev/FORMATS.md specifies a row. */
+/* table.c - see table.h.
+ *
+ * LINKS is u64 bytes per second that the sender's machine receives; u8 measurements that it requests (1 rates, 2
+ * also towards witnesses, 4 loss); u8 1 if its disk is slow; and a u8 count of links. A link is u64 peer, u64 bytes
+ * per second, u8 state (0 ok, 1 suspect, 2 lossy, 3 slow, 4 down), and u8 1 if the sender hears that peer. Further
+ * bytes are ignored. */
 #include "raft/links/table.h"
 
 #include <stdlib.h>

@@ -1,4 +1,7 @@
-/* named.c - see named.h. */
+/* named.c - see named.h.
+ *
+ * NAMED has, for each file that the commands name, bytes32 word; u64 size, and inode if it is on the job's
+ * filesystem; u8 hashed; and u64 hash. */
 #include "mr/job/programs/named.h"
 
 #include <fcntl.h>
