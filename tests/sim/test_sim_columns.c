@@ -181,8 +181,9 @@ static void reads_wait_for_a_second_column(uint64_t seed)
     stop(3);
     stop(5);
     send_request(&r, get("v0"));
-    sim_sleep(cluster, 5000);
+    sim_sleep(cluster, 30000); /* Each silent member has timed out. */
     assert_int_equal(r.status, PENDING);
+    assert_false(node_next_lost(server(1)->node, &(struct node_range){0}, UINT64_MAX));
     restart(5);
     end_request(&r, 0);
     restart(3);
@@ -393,20 +394,20 @@ static void keeper_retracts_only_its_old_share(uint64_t seed)
     finish();
 }
 
-/* Server 5 dies after its confirmation, so the new code settles without any redundancy. */
+/* The band settles as copies on two servers that have died since they confirmed it. */
 static void former_columns_still_serve_reads(uint64_t seed)
 {
     start(seed, "former columns still serve reads", 5);
     uint64_t band = new_band('v', "34");
     code_and_settle(band, 2, "234");
-    stop(2);
-    code(band, 4, "12345");
-    AWAIT(row(band).confirmed.n == 4);
+    stop(3);
+    code(band, 0, "35");
+    AWAIT(has_confirmed(band, 5));
     stop(5);
     sim_sleep(cluster, 5000);
     struct buf claim = {0};
     band_claim_encode(&(struct band_claim){band, row(band).generation, BAND_COMPLETE}, &claim);
-    apply(kv_op_band_confirm(2, buf_slice(&claim))); /* as if it had confirmed and died too */
+    apply(kv_op_band_confirm(3, buf_slice(&claim))); /* as if it had confirmed and died too */
     buf_free(&claim);
     sim_sleep(cluster, 5000);
     assert_true(is_settled(band) && row(band).former_k == 2);
