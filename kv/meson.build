@@ -124,6 +124,7 @@ kv_sources = files(
   'space/place.c',
   'space/place_census.c',
   'space/place_plan.c',
+  'space/place_recode.c',
   'space/place_view.c',
   'space/removal.c',
   'space/safety.c',

@@ -402,7 +402,7 @@ enum kv_contents {
     \
     /* -- Bands (kv/store/space/bands.h). OFF and OFF2 are the first and the last index. -- */ \
     X(BAND_ASSIGN, 195, CHANGE, 0_4, ADMIN, LEADER, NEVER, NONE, NONE, A_INO | A_OFF | A_OFF2 | A_DATA, 0) \
-    X(BAND_CODE, 198, CHANGE, 0_11, ADMIN, LEADER, NEVER, NONE, NONE, A_INO | A_OFF | A_OFF2 | A_MODE | A_DATA, 0) \
+    X(BAND_CODE, 198, CHANGE, 0_11, ADMIN, LEADER, NEVER, NONE, NONE, A_INO | A_OFF | A_OFF2 | A_LEN | A_MODE | A_DATA, 0) \
     X(BAND_CONFIRM, 196, CHANGE, 0_4, ADMIN, LEADER, NEVER, NONE, NONE, A_INO | A_DATA, 0) \
     X(BAND_DELETE, 197, CHANGE, 0_4, ADMIN, LEADER, NEVER, NONE, NONE, A_OFF2, 0) \
     \

@@ -14,6 +14,9 @@ enum {
     RESERVE_SEGMENTS = 3,
     SHORT_SEGMENTS = 4, /* With less room, writes are about to fail. */
     CRAMPED_SEGMENTS = 2,
+    SPARED_DIVISOR = 16,
+    SPARED_SEGMENTS = 4,
+    GAIN_DIVISOR = 32, /* A further column has to add this part to the space. */
     /* node_room() omits the rest of the open segment, and counts a spare segment twice while that is being prepared. */
     UNDERSTATED_SEGMENTS = 2,
 };
@@ -154,6 +157,11 @@ uint64_t budget_room(const struct budget *b, unsigned member)
     return plan_minus(budget_usable(b, member), b->assigned[member]);
 }
 
+uint64_t budget_spared(const struct budget *b, unsigned member)
+{
+    return budget_usable(b, member) / SPARED_DIVISOR + SPARED_SEGMENTS * b->segment_bytes;
+}
+
 uint64_t budget_holds(const struct budget *b, plan_set members)
 {
     uint64_t usable[RAFT_PEERS_MAX] = {0};
@@ -168,15 +176,32 @@ uint64_t budget_holds_coded(const struct budget *b, plan_set members, unsigned c
     return columns * budget_bound(usable, members, columns + b->k - 1);
 }
 
+/* A member of which nothing is known counts like the largest. */
+static void usual_sizes(const struct budget *b, uint64_t sizes[RAFT_PEERS_MAX])
+{
+    uint64_t largest = 0;
+    plan_for_each(m, b->eligible) sizes[m] = max_u64(b->members[m].disk_bytes, b->members[m].usual_bytes);
+    plan_for_each(m, b->eligible) largest = max_u64(largest, sizes[m]);
+    plan_for_each(m, b->eligible) sizes[m] = sizes[m] ? sizes[m] : largest;
+}
+
 unsigned budget_columns(const struct budget *b)
 {
     const struct kv_parity parity = b->settings.parity;
-    uint64_t most = budget_holds(b, b->eligible);
+    const plan_set members = b->voters & ~b->witnesses & ~b->eligible ? b->eligible : b->eligible & b->voters;
+    const unsigned width = (unsigned)min_u64(plan_count(members), plan_count(b->voters & ~b->witnesses));
+    if (!parity.on || b->k < 2 || width <= b->k) return 0;
+    const unsigned widest = (unsigned)min_u64(width - b->k + 1, parity.columns ? parity.columns : BAND_K_MAX);
+    if (parity.columns) return widest;
+    uint64_t sizes[RAFT_PEERS_MAX] = {0};
+    usual_sizes(b, sizes);
+    uint64_t most = budget_bound(sizes, members, b->k);
     unsigned best = 0;
-    if (!parity.on || b->k < 2) return 0;
-    for (unsigned columns = BAND_K_MIN; columns <= (parity.columns ? parity.columns : BAND_K_MAX); columns++) {
-        const uint64_t holds = budget_holds_coded(b, b->eligible, columns);
-        if (holds > (parity.columns ? 0 : most)) most = holds, best = columns;
+    for (unsigned columns = BAND_K_MIN; columns <= widest; columns++) {
+        const uint64_t holds = columns * budget_bound(sizes, members, columns + b->k - 1);
+        if (holds <= most + most / GAIN_DIVISOR) continue;
+        most = holds;
+        best = columns;
     }
     return best;
 }
@@ -281,10 +306,11 @@ static uint64_t size_on(const struct budget *b, plan_set members)
     plan_set known = 0;
     plan_for_each(m, members)
     {
-        size[m] = b->members[m].disk_bytes;
-        if (size[m]) known |= plan_one(m);
+        size[m] = plan_minus(b->members[m].disk_bytes, b->coded[m]);
+        if (b->members[m].disk_bytes) known |= plan_one(m);
     }
-    return budget_bound(size, known, (unsigned)min_u64(b->k, plan_count(known)));
+    if (!known) return 0;
+    return b->coded_bytes + budget_bound(size, known, (unsigned)min_u64(b->k, plan_count(known)));
 }
 
 uint64_t budget_size(const struct budget *b)
@@ -372,10 +398,12 @@ static uint64_t reached_by_majority(const struct budget *b, const uint64_t value
 struct budget_balance budget_balance(const struct budget *b)
 {
     uint64_t sizes[RAFT_PEERS_MAX] = {0}, frees[RAFT_PEERS_MAX] = {0}, rooms[RAFT_PEERS_MAX] = {0};
+    uint64_t columns = 0;
     bool bounded = b->placing || b->settings.copies != KV_COPIES_ALL || b->settings.min > 1;
     plan_for_each(m, b->all)
     {
         sizes[m] = b->members[m].disk_bytes;
+        columns += b->coded[m];
         frees[m] = b->members[m].free_bytes;
         rooms[m] = plan_minus(b->members[m].capacity, b->open_bytes);
     }
@@ -385,6 +413,8 @@ struct budget_balance budget_balance(const struct budget *b)
                                    .waits_in_vain = budget_waits_in_vain(b),
                                    .available = budget_available(b),
                                    .size = bounded ? budget_size(b) : reached_by_majority(b, sizes, b->present),
+                                   .coded_bytes = b->coded_bytes,
+                                   .coded_weight = min_u64(columns / max_u64(b->k, 1), b->coded_bytes),
                                    .log_free = reached_by_majority(b, frees, b->reachable),
                                    .log_room = reached_by_majority(b, rooms, b->reachable),
                                    .segment_bytes = b->segment_bytes};
@@ -431,8 +461,11 @@ struct kv_statfs budget_df(const struct budget_balance *b)
     return df;
 }
 
+/* Data that only snapshots retain is mostly old, so it is taken to be the coded data, which frees less. */
 uint64_t budget_offer(const struct budget_balance *b, uint64_t returning)
 {
+    const uint64_t coded = min_u64(returning, b->coded_bytes);
+    if (coded) returning -= (uint64_t)((double)coded * (1 - (double)b->coded_weight / (double)b->coded_bytes));
     uint64_t room = room_bytes(b);
     return reservable(b, room + min_u64(returning, UINT64_MAX - room), 0);
 }

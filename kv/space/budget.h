@@ -28,6 +28,7 @@ struct plan_member {
     struct shortage shortage;
     uint64_t capacity;      /* the live bytes that it could store in all */
     uint64_t disk_bytes;    /* the size of its disks; 0 until it has reported */
+    uint64_t usual_bytes;   /* their recorded size, while it or some of them are missing; otherwise 0 */
     uint64_t free_bytes;    /* what its log can take now */
     uint64_t lost_bytes;    /* live data that it should have, and of which it found no copy */
     uint64_t drain_index;   /* The cluster may rely on it for unsettled data up to this index. */
@@ -41,6 +42,8 @@ struct budget {
     struct plan_member members[RAFT_PEERS_MAX];
     uint64_t assigned[RAFT_PEERS_MAX]; /* the bands that name it as a holder */
     uint64_t transit[RAFT_PEERS_MAX];  /* unproven bands of other members */
+    uint64_t coded[RAFT_PEERS_MAX];    /* the columns that it keeps */
+    uint64_t coded_bytes;              /* the live data of those */
     uint64_t open_bytes;               /* live data outside any band */
     uint64_t segment_bytes;
     uint64_t band_bytes_max; /* 0: BUDGET_BAND_BYTES_MAX */
@@ -70,11 +73,14 @@ uint64_t budget_bound(const uint64_t space[RAFT_PEERS_MAX], plan_set members, un
 /* Returns the room that the member would have without any band. */
 uint64_t budget_usable(const struct budget *b, unsigned member);
 uint64_t budget_room(const struct budget *b, unsigned member);
+/* Returns the room that is left for writes when a repair or a return to copies cannot finish. */
+uint64_t budget_spared(const struct budget *b, unsigned member);
 /* Returns how much data these members can hold in all, in k copies or else with one on each. */
 uint64_t budget_holds(const struct budget *b, plan_set members);
 /* The same if all data had so many data columns beside its k - 1 parity columns. It is 0 if the members are too few. */
 uint64_t budget_holds_coded(const struct budget *b, plan_set members, unsigned columns);
-/* Returns the number of data columns that old bands should have, or 0 for copies. */
+/* Returns the number of data columns that old bands should have, or 0 for copies. It follows the usual sizes of the
+ * disks, so neither silence nor other programs change it. A learner counts only in the place of a draining voter. */
 unsigned budget_columns(const struct budget *b);
 /* Returns the present members that take no new file data. */
 plan_set budget_full(const struct budget *b);
@@ -82,7 +88,7 @@ plan_set budget_full(const struct budget *b);
 plan_set budget_takers(const struct budget *b);
 /* Returns how much more data the cluster can take. */
 uint64_t budget_available(const struct budget *b);
-/* Returns how much data the disks could take if they were empty and needed no reserve. */
+/* Returns how much data the disks could take if they had only the coded data and needed no reserve. */
 uint64_t budget_size(const struct budget *b);
 /* Returns the members whose logs will have space once the new data has settled, so that writes can wait for them. */
 plan_set budget_paced(const struct budget *b);
@@ -108,8 +114,9 @@ struct budget_balance {
     bool keeps_snapshots; /* There is no evidence that the cluster's own data causes a shortage. */
     bool waits_in_vain;   /* see budget_waits_in_vain() */
     uint64_t available, size, segment_bytes;
-    uint64_t log_free; /* what the logs of a majority can take */
-    uint64_t log_room; /* what they can take once they have reused the space of dead data */
+    uint64_t coded_bytes, coded_weight; /* live data with columns, and the new data that would fit in its place */
+    uint64_t log_free;                  /* what the logs of a majority can take */
+    uint64_t log_room;                  /* what they can take once they have reused the space of dead data */
 
     /* budget_balance() leaves these to the caller. */
     bool provisional;    /* Some member has not reported yet, as for a few seconds after a start. */

@@ -67,6 +67,16 @@ static struct budget without(struct budget b, plan_set stopped)
     return b;
 }
 
+static void count_columns(struct budget *b, const struct census *c)
+{
+    b->coded_bytes = census_coded(c);
+    memset(b->coded, 0, sizeof b->coded);
+    census_for_each(part, c)
+    {
+        if (part.k) plan_for_each(m, part.members) b->coded[m] += plan_share(part.bytes, part.k);
+    }
+}
+
 static void note_fault(struct forecast *f, enum forecast_fault fault, uint64_t member)
 {
     f->writes &= fault == FORECAST_UNREADABLE;
@@ -80,6 +90,7 @@ static struct forecast assess(const struct forecast_input *in, plan_set stopped)
     struct budget b = stopped ? after_election(in->census.budget) : in->census.budget;
     stopped |= beyond_reach(in, keeping_up(in) & in->census.budget.voters & ~stopped);
     b = without(b, stopped);
+    count_columns(&b, &in->census);
     struct budget_balance balance = budget_balance(&b);
     balance.promised = in->census.promised;
     const struct kv_statfs df = budget_df(&balance);

@@ -80,6 +80,7 @@ static void survey(struct kv__place *pl, struct plan *p)
     struct budget expected = p->budget;
     pl->lacks_sizes = !absence_ignore(&expected, pl->view->members, pl->env.store->map);
     pl->balance = balance_of(pl, &p->budget);
+    pl->balance.keeps_snapshots |= plan_frees_space(p);
     pl->lasting = balance_of(pl, &expected);
     /* Members report their progress only since 0.5.0. */
     if (pl->env.store->level >= LEVEL_0_5) plan_for_each(m, p->fetching) pl->view->members[m].fetching = true;
@@ -186,9 +187,9 @@ static void propose_action(struct kv__place *pl, const struct plan *p, const str
 {
     struct band_members holders = {0};
     plan_for_each(m, action->holders) band_add(&holders, p->in->members[m].id);
-    propose(pl, holders.n
-                    ? kv_op_band_code(action->first, action->last, &holders, action->k, pl->env.store->local.applied)
-                    : kv_op_band_delete(action->last));
+    struct kv_op op = kv_op_band_code(action->first, action->last, &holders, action->k, pl->env.store->local.applied);
+    op.len = action->model;
+    propose(pl, holders.n ? op : kv_op_band_delete(action->last));
 }
 
 static uint64_t find_cut(void *store, uint64_t first, uint64_t max_bytes, uint64_t *bytes)

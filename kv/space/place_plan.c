@@ -11,6 +11,8 @@
  * If a member fetches nothing for 20 seconds, its share goes to other members. */
 #include "kv/space/place_plan.h"
 
+#include "kv/space/place_recode.h"
+
 enum {
     CUTS_MAX = 16, /* in one round; each walks the live ranges of a band */
     /* A member is sent this many bands or segments at a time, whichever is more. A rebalance uses half. */
@@ -19,36 +21,65 @@ enum {
     FILL_SCALE = 1000000,
     FILL_GAP = FILL_SCALE / 20, /* Members that differ by less are balanced. */
     SMALL_DIVISOR = 4,          /* Bands below this part of the full size are merged. */
-    SPARED_DIVISOR = 16,        /* see with_room_for_repair() */
-    SPARED_SEGMENTS = 4,
-    MERGE_RATIO = 8, /* Holders verify a merged band again, so a large one does not take tiny ones. */
+    CHECKSUM_DIVISOR = 256,     /* The checksums add this part to a parity column. */
+    MERGE_RATIO = 8,            /* Holders verify a merged band again, so a large one does not take tiny ones. */
 };
+
+/* Returns whether the counted copies or columns on these members give the whole band. */
+static bool is_served_by(const struct plan_band *b, plan_set members)
+{
+    return b->kept_k ? plan_equivalent(b, b->copies & members) > 0 : (b->copies & members) != 0;
+}
+
+/* Returns the members that have what the band's present code asks of them. */
+static plan_set supplied(const struct plan *p, const struct plan_band *b)
+{
+    return plan_recodes(b) ? b->confirmed : plan_copies(p, b);
+}
 
 /* Returns the members that can fetch a band whose copies are all cut off from the leader. A member that has only just
  * fallen silent may be dead, although the others still report a link to it. */
 static plan_set go_betweens(const struct plan *p, const struct plan_band *b)
 {
     plan_set members = 0;
-    if (!b->proven || (b->copies | b->offered) & p->budget.reachable) return 0;
-    plan_for_each(m, b->copies & ~p->budget.present) members |= p->in->heard_by[m];
-    return members & p->budget.reachable;
+    if (!b->proven || b->offered & p->budget.reachable || is_served_by(b, p->budget.reachable)) return 0;
+    plan_for_each(m, p->budget.reachable)
+    {
+        plan_set heard = 0;
+        for (unsigned source = 0; source < p->in->nmembers; source++)
+            if (p->in->heard_by[source] & plan_one(m)) heard |= plan_one(source);
+        if (is_served_by(b, p->budget.reachable | (heard & ~p->budget.present))) members |= plan_one(m);
+    }
+    return members;
 }
 
-/* Returns the members that cannot fetch a band, because their links to all its reachable copies are down. */
 static plan_set cut_off(const struct plan *p, const struct plan_band *b)
 {
-    plan_set sources = b->copies & p->budget.reachable, members = p->budget.all & ~b->copies;
-    plan_for_each(m, sources) members &= p->in->cut_from[m];
-    return b->proven && sources ? members : 0;
+    return plan_cut_off(p, b) & ~supplied(p, b);
 }
 
 /* Returns the holders whose space the band takes. Neither a rebuild nor a move keeps space for data that it cannot
  * fetch, because that data may never return. */
 static plan_set charged_holders(const struct plan *p, const struct plan_band *b)
 {
-    if (!b->proven || b->copies & p->budget.present || go_betweens(p, b)) return b->holders;
-    plan_set waiting = p->budget.reachable & ~b->offered;
-    return b->holders & (plan_set) ~(b->copies ? waiting : waiting & ~p->budget.complete);
+    if (!b->proven || is_served_by(b, p->budget.present) || go_betweens(p, b)) return b->holders;
+    plan_set waiting = p->budget.reachable & ~b->offered & ~b->copies;
+    return b->holders & (plan_set) ~(is_served_by(b, p->budget.all) ? waiting : waiting & ~p->budget.complete);
+}
+
+/* A change of code may be taken back, so the space that it frees is not offered before it has settled. */
+static void charge(const struct plan *p, const struct plan_band *b, uint64_t assigned[RAFT_PEERS_MAX])
+{
+    const plan_set holders = charged_holders(p, b);
+    plan_for_each(m, holders) assigned[m] += b->bytes;
+    if (!plan_recodes(b)) return;
+    plan_for_each(m, b->keepers) assigned[m] += plan_minus(plan_kept_bytes(b), holders & plan_one(m) ? b->bytes : 0);
+}
+
+static void count_columns(struct plan *p, const struct plan_band *b)
+{
+    p->budget.coded_bytes += plan_live(b);
+    plan_for_each(m, b->keepers) p->budget.coded[m] += plan_kept_bytes(b);
 }
 
 /* Lost data takes no space either, although its bands count it until its files are deleted. */
@@ -72,14 +103,16 @@ void plan_survey(struct plan *p, const struct plan_input *in)
     memcpy(p->budget.members, in->members, sizeof in->members);
     budget_derive(&p->budget);
     for (const struct plan_band *b = in->bands; b < in->bands + in->nbands; b++) {
-        plan_for_each(m, charged_holders(p, b)) p->budget.assigned[m] += b->bytes;
-        p->band_total += b->bytes;
-        plan_set lacking = b->holders & ~plan_copies(p, b);
-        bool has_source = b->copies & p->budget.reachable;
+        charge(p, b, p->budget.assigned);
+        if (b->kept_k) count_columns(p, b);
+        p->band_total += plan_live(b);
+        p->band_weight += b->k ? b->bytes * plan_width(p, b->k) / max_u64(p->budget.k, 1) : b->bytes;
+        plan_set lacking = b->holders & ~supplied(p, b);
+        bool has_source = is_served_by(b, p->budget.reachable);
         if (b->proven) {
-            plan_set supplied = has_source ? p->budget.all : go_betweens(p, b);
-            if (b->bytes) p->fetching |= lacking & supplied;
-            plan_for_each(m, lacking & ~supplied) p->stranded[m] += b->bytes;
+            plan_set linked = has_source ? p->budget.all : go_betweens(p, b);
+            if (b->bytes) p->fetching |= lacking & linked;
+            plan_for_each(m, lacking & ~linked) p->stranded[m] += b->bytes;
             plan_for_each(m, lacking) p->incoming[m] += b->bytes;
         } else {
             if (b->bytes && has_source) p->fetching |= lacking & p->budget.degraded;
@@ -87,6 +120,15 @@ void plan_survey(struct plan *p, const struct plan_input *in)
         }
     }
     discount_lost_data(p);
+    plan_for_each(m, p->budget.all) p->budget.assigned[m] += p->budget.coded[m] / CHECKSUM_DIVISOR;
+}
+
+bool plan_frees_space(const struct plan *p)
+{
+    struct recoding r;
+    if (!p->in->settings.parity.on) return false;
+    recode_survey(&r, p);
+    return recode_frees_space(&r);
 }
 
 static bool can_act(const struct plan *p) { return p->nactions < PLAN_ACTIONS_MAX; }
@@ -99,16 +141,16 @@ static bool is_taken(const struct plan *p, const struct plan_band *b)
     return false;
 }
 
-static void act(struct plan *p, uint64_t first, uint64_t last, plan_set holders)
+static void act(struct plan *p, uint64_t first, uint64_t last, plan_set holders, uint8_t k)
 {
-    check(can_act(p) && first <= last && !(holders & ~p->budget.all));
-    p->actions[p->nactions++] = (struct plan_action){.first = first, .last = last, .holders = holders};
+    check(can_act(p) && first <= last && !(holders & ~p->budget.all) && plan_count(holders) >= k);
+    p->actions[p->nactions++] = (struct plan_action){.first = first, .last = last, .holders = holders, .k = k};
 }
 
 static void reassign(struct plan *p, const struct plan_band *b, plan_set holders)
 {
-    check(holders);
-    act(p, b->first, b->last, holders);
+    check(holders && !plan_recodes(b));
+    act(p, b->first, b->last, holders, b->k);
     plan_for_each(m, holders & ~b->holders)
     {
         p->budget.assigned[m] += b->bytes;
@@ -145,23 +187,19 @@ static plan_set with_room_for_repair(const struct plan *p, plan_set members, uin
 {
     const struct budget *b = &p->budget;
     plan_set result = 0;
-    if (p->band_total <= budget_holds(b, b->eligible & b->reachable)) return with_room(p, members, bytes);
-    plan_for_each(m, members)
-    {
-        uint64_t spared = budget_usable(b, m) / SPARED_DIVISOR + SPARED_SEGMENTS * b->segment_bytes;
-        result |= with_room(p, plan_one(m), bytes + spared);
-    }
+    if (p->band_weight <= budget_holds(b, b->eligible & b->reachable)) return with_room(p, members, bytes);
+    plan_for_each(m, members) result |= with_room(p, plan_one(m), bytes + budget_spared(b, m));
     return result;
 }
 
 /* Returns the members that have so much more room than the others that they need a copy of all further data. Leaving
  * them out of a band of this size would waste space. */
-static plan_set indispensable(const struct plan *p, uint64_t bytes)
+static plan_set indispensable(const struct plan *p, uint64_t bytes, unsigned k)
 {
     uint64_t room[RAFT_PEERS_MAX] = {0};
     plan_set takers = p->budget.eligible & p->budget.reachable;
     plan_for_each(m, takers) room[m] = budget_room(&p->budget, m);
-    uint64_t bound = budget_bound(room, takers, p->budget.k);
+    uint64_t bound = budget_bound(room, takers, plan_width(p, k));
     return bound > bytes ? with_room(p, takers, bound - bytes + 1) : 0;
 }
 
@@ -176,9 +214,9 @@ static plan_set emptiest(const struct plan *p, plan_set members, uint64_t bytes)
     return plan_one(best);
 }
 
-static plan_set best_taker(const struct plan *p, plan_set members, uint64_t bytes)
+static plan_set best_taker(const struct plan *p, plan_set members, uint64_t bytes, unsigned k)
 {
-    return emptiest(p, plan_prefer(members, indispensable(p, bytes)), bytes);
+    return emptiest(p, plan_prefer(members, indispensable(p, bytes, k)), bytes);
 }
 
 /* Returns the members that may be sent another band. One that may never arrive does not delay the others. */
@@ -211,7 +249,7 @@ static plan_set first_holders(const struct plan *p, uint64_t bytes)
         plan_set members = plan_prefer(possible & ~holders, p->budget.eligible);
         members = plan_prefer(plan_prefer(members, ~p->budget.out), p->budget.reachable);
         members = plan_prefer(plan_prefer(members, with_room(p, members, 1)), p->budget.complete);
-        holders |= best_taker(p, members, bytes);
+        holders |= best_taker(p, members, bytes, 0);
     }
     return holders;
 }
@@ -238,7 +276,7 @@ static bool is_cut_due(const struct plan *p, uint64_t first)
     }
     bool can_settle = plan_count(p->budget.eligible & p->budget.complete) >= p->budget.k;
     bool frees_space = p->budget.witnesses || in->nbands == 0 || p->budget.open_bytes >= in->segment_bytes;
-    return in->open_idle && can_settle && frees_space;
+    return can_settle && ((in->open_idle && frees_space) || recode_wants_cut(p));
 }
 
 static void cut(struct plan *p)
@@ -248,7 +286,7 @@ static void cut(struct plan *p)
         uint64_t bytes, last = in->cut(in->arg, first, p->budget.cut_bytes, &bytes);
         check(bytes > 0 && bytes <= p->budget.open_bytes);
         plan_set holders = first_holders(p, bytes);
-        act(p, first, last, holders);
+        act(p, first, last, holders, 0);
         plan_for_each(m, holders) p->budget.assigned[m] += bytes;
         plan_for_each(m, p->budget.all & ~holders) p->budget.transit[m] += bytes;
         p->budget.open_bytes -= bytes;
@@ -300,7 +338,7 @@ static void shed(struct plan *p)
 static plan_set overfull_holders(const struct plan *p, const struct plan_band *b)
 {
     plan_set result = 0;
-    plan_for_each(m, b->holders & p->budget.reachable & ~plan_copies(p, b))
+    plan_for_each(m, b->holders & p->budget.reachable & ~supplied(p, b))
     {
         const struct plan_member *member = &p->in->members[m];
         uint64_t limit = member->degraded ? budget_usable(&p->budget, m) : member->capacity;
@@ -311,7 +349,7 @@ static plan_set overfull_holders(const struct plan *p, const struct plan_band *b
 
 static plan_set stalled_holders(const struct plan *p, const struct plan_band *b)
 {
-    return b->holders & p->budget.stalled & ~plan_copies(p, b);
+    return b->holders & p->budget.stalled & ~supplied(p, b);
 }
 
 /* Returns the holders that should stay. One that lacks the band is not worth waiting for if it cannot fetch it. */
@@ -322,9 +360,10 @@ static plan_set sound_holders(const struct plan *p, const struct plan_band *b)
     /* A band leaves a draining member only when all of its holders have confirmed it. */
     if ((b->holders | b->keepers) & draining) sound &= p->budget.present;
     /* A move to members that are all absent is taken back, or they would count as its only holders. */
-    if (!b->settled && b->copies & p->budget.reachable && !(b->holders & p->budget.present)) sound = 0;
+    bool is_absent = !band_equivalent(b->k, plan_count(b->holders & p->budget.present));
+    if (!b->settled && is_absent && is_served_by(b, p->budget.reachable)) sound &= p->budget.present;
     /* A copy that is not counted takes the place of absent ones at once, because reads wait for them. */
-    if (b->offered & p->budget.reachable && !(b->copies & p->budget.present)) sound &= p->budget.present;
+    if (b->offered & p->budget.reachable && !is_served_by(b, p->budget.present)) sound &= p->budget.present;
     plan_set linked = go_betweens(p, b);
     if (linked && !(linked & sound)) sound &= b->copies;
     return sound & ~cut_off(p, b) & ~overfull_holders(p, b) & ~stalled_holders(p, b);
@@ -332,16 +371,23 @@ static plan_set sound_holders(const struct plan *p, const struct plan_band *b)
 
 static bool is_sound(const struct plan *p, const struct plan_band *b)
 {
-    return !b->departed && sound_holders(p, b) == b->holders && plan_count(b->holders) == p->budget.k;
+    return !b->departed && sound_holders(p, b) == b->holders && plan_count(b->holders) == plan_width(p, b->k);
 }
 
-/* Adds the best of `members` to `holders`, until there are k. */
+static plan_set with_lowest_column(const struct plan_band *b, plan_set members)
+{
+    unsigned best = plan_first(members);
+    plan_for_each(m, members) best = b->columns[m] < b->columns[best] ? m : best;
+    return plan_one(best);
+}
+
+/* Adds the best of `members` to `holders`, until they are enough. Data columns stay, because reads need them. */
 static plan_set retain(const struct plan *p, const struct plan_band *b, plan_set holders, plan_set members)
 {
-    if (plan_count(holders | members) <= p->budget.k) return holders | members;
-    while (plan_count(holders) < p->budget.k) {
+    if (plan_count(holders | members) <= plan_width(p, b->k)) return holders | members;
+    while (plan_count(holders) < plan_width(p, b->k)) {
         plan_set best = plan_prefer(plan_prefer(members & ~holders, p->budget.reachable), plan_copies(p, b));
-        holders |= best_taker(p, best, 0);
+        holders |= b->k ? with_lowest_column(b, best) : best_taker(p, best, 0, 0);
     }
     return holders;
 }
@@ -375,20 +421,22 @@ static plan_set recruit(struct plan *p, const struct plan_band *b, plan_set hold
     plan_set roomy = with_room(p, members & copies, b->bytes);
     roomy |= with_room_for_repair(p, members & ~p->budget.stalled, b->bytes);
     /* The last copy of a member that leaves matters more than space for writes. */
-    if (!(copies & p->budget.eligible)) roomy |= with_room(p, members & ~p->budget.stalled, b->bytes);
-    if (plan_count(holders) >= p->budget.k) return holders;
-    if (!(copies & p->budget.reachable) && (copies || !b->proven)) {
+    if (!plan_equivalent(b, copies & p->budget.eligible)) roomy |= with_room(p, members & ~p->budget.stalled, b->bytes);
+    if (plan_count(holders) >= plan_width(p, b->k)) return holders;
+    const bool exists = plan_equivalent(b, copies) > 0;
+    if (!plan_equivalent(b, copies & p->budget.reachable) && (exists || !b->proven)) {
         note_stuck(p, b, leaving, KV_STUCK_SOURCE);
         if (!(b->offered & p->budget.reachable)) roomy &= go_betweens(p, b);
         if (!roomy) return holders;
     }
-    unsigned needed = p->budget.k - plan_count(holders), possible = (unsigned)min_u64(needed, plan_count(roomy));
-    if (possible && copies) p->advancing |= leaving;
+    unsigned needed = plan_width(p, b->k) - plan_count(holders);
+    unsigned possible = (unsigned)min_u64(needed, plan_count(roomy));
+    if (possible && exists) p->advancing |= leaving;
     if (possible < needed) note_stuck(p, b, leaving, lack_of_holders(p, b, members, needed));
     p->lacks_room |= possible < needed && members & ~roomy & ~p->budget.stalled;
     plan_set open = can_act(p) ? (roomy & copies) | with_window(p, roomy, 1) : 0;
     for (; possible && open & ~holders; possible--)
-        holders |= best_taker(p, plan_prefer(open & ~holders, copies | b->offered), b->bytes);
+        holders |= best_taker(p, plan_prefer(open & ~holders, copies | b->offered), b->bytes, b->k);
     p->waiting_bytes += possible * b->bytes;
     return holders;
 }
@@ -398,7 +446,7 @@ static plan_set recruit(struct plan *p, const struct plan_band *b, plan_set hold
 static plan_set released_holders(const struct plan *p, const struct plan_band *b)
 {
     if (!b->proven && b->holders != p->budget.all) return 0;
-    bool is_safe = plan_count(ready_holders(p, b) & ~b->excused & ~p->budget.degraded) >= p->budget.min;
+    bool is_safe = plan_equivalent(b, ready_holders(p, b) & ~b->excused & ~p->budget.degraded) >= p->budget.min;
     return is_safe ? (overfull_holders(p, b) | stalled_holders(p, b)) & p->budget.degraded : 0;
 }
 
@@ -407,8 +455,9 @@ static void mend(struct plan *p, const struct plan_band *b)
 {
     plan_set holders = recruit(p, b, retain(p, b, 0, sound_holders(p, b)));
     holders = retain(p, b, holders, b->holders & ~holders & ~released_holders(p, b));
-    if (!holders) holders = first_holders(p, b->bytes);
-    if (holders == b->holders && !b->departed) return;
+    if (!holders && !b->k) holders = first_holders(p, b->bytes);
+    if (plan_count(holders) < b->k) holders = retain(p, b, holders, b->keepers & ~holders);
+    if (plan_count(holders) < b->k || (holders == b->holders && !b->departed)) return;
     p->advancing |= b->holders & ~holders;
     if (can_act(p) && !is_taken(p, b)) reassign(p, b, holders);
 }
@@ -418,14 +467,15 @@ static void mend(struct plan *p, const struct plan_band *b)
 static bool is_partly_lost(const struct plan *p, const struct plan_band *b)
 {
     bool none_absent = p->budget.reachable == p->budget.all && !p->budget.degraded;
-    return !b->copies && b->keepers && (none_absent || !(b->keepers & (~p->budget.complete | p->budget.degraded)));
+    return !is_served_by(b, p->budget.all) && b->keepers &&
+           (none_absent || !(b->keepers & (~p->budget.complete | p->budget.degraded)));
 }
 
 /* Members that were replaced as holders wait for the band to settle. */
 static void note_unsettled(struct plan *p, const struct plan_band *b)
 {
     plan_set leaving = (b->proven ? b->keepers : p->budget.all) & ~b->holders;
-    if (b->proven && !(b->copies & p->budget.reachable) && !is_partly_lost(p, b))
+    if (b->proven && !is_served_by(b, p->budget.reachable) && !is_partly_lost(p, b))
         note_stuck(p, b, leaving, KV_STUCK_SOURCE);
     else if (b->holders & ~b->confirmed & ~p->budget.reachable)
         note_stuck(p, b, leaving, KV_STUCK_MEMBERS);
@@ -437,21 +487,93 @@ static void note_unsettled(struct plan *p, const struct plan_band *b)
 
 static unsigned urgency_of(const struct plan *p, const struct plan_band *b)
 {
-    return plan_count(plan_copies(p, b) & p->budget.reachable);
+    return plan_equivalent(b, plan_copies(p, b) & p->budget.reachable);
 }
 
-static void mend_all(struct plan *p)
+/* ---- changing the code ---- */
+
+/* A keeper has a part of what it needs already. */
+static plan_set holders_for(const struct plan *p, const struct plan_band *b, unsigned k, plan_set takers)
+{
+    const uint64_t share = plan_share(plan_live(b), k);
+    const plan_set needed = indispensable(p, share, k);
+    plan_set holders = 0;
+    while (plan_count(holders) < plan_width(p, k))
+        holders |= emptiest(p, plan_prefer(plan_prefer(takers & ~holders, needed), b->keepers), share);
+    return holders;
+}
+
+/* Returns false if it has to wait for other changes. */
+static bool begin_recoding(struct plan *p, struct recoding *r, const struct plan_band *b, unsigned k,
+                           struct recode_options options)
+{
+    if (!can_act(p) || plan_count(options.open) < plan_width(p, k)) return false;
+    uint64_t before[RAFT_PEERS_MAX] = {0};
+    struct plan_band next = *b;
+    next.holders = holders_for(p, b, k, options.takers);
+    if (next.holders & ~with_window(p, options.open, 2)) return false;
+    next.k = (uint8_t)k;
+    next.coded_live = plan_live(b);
+    next.bytes = plan_share(next.coded_live, k);
+    act(p, b->first, b->last, next.holders, next.k);
+    charge(p, b, before);
+    charge(p, &next, p->budget.assigned);
+    plan_for_each(m, p->budget.all) p->budget.assigned[m] = plan_minus(p->budget.assigned[m], before[m]);
+    plan_for_each(m, next.holders) p->incoming[m] += next.bytes;
+    recode_note_running(r, &next);
+    return true;
+}
+
+/* Takes a change back if it has lost a holder, even one that has confirmed, because it would settle with less
+ * redundancy than the keepers have. If only the new code can still be read, the change goes on without that holder. */
+static void watch_recoding(struct plan *p, const struct plan_band *b)
+{
+    const plan_set sound = sound_holders(p, b) & p->budget.present & ~b->excused, done = b->confirmed & sound;
+    if (!can_act(p) || (sound == b->holders && !b->departed)) return;
+    if (!is_served_by(b, p->budget.present) && band_equivalent(b->k, plan_count(done))) {
+        act(p, b->first, b->last, done, b->k);
+        return;
+    }
+    plan_set holders = b->keepers;
+    plan_for_each(m, p->budget.eligible) holders |= band_equivalent(b->kept_k, plan_count(holders)) ? 0 : plan_one(m);
+    if (band_equivalent(b->kept_k, plan_count(holders))) act(p, b->first, b->last, holders, b->kept_k);
+}
+
+/* A band that is due for fewer columns is mended by that change. Returns false if it has to be mended as it is. */
+static bool narrow(struct plan *p, struct recoding *r, const struct plan_band *b)
+{
+    const unsigned k = recode_wanted(r, b);
+    if (k >= b->k) return false;
+    const struct recode_options options = recode_options(r, b, k);
+    const plan_set sound = sound_holders(p, b), leaving = (b->holders | b->keepers) & ~sound;
+    if (options.stuck) {
+        if (!plan_is_too_wide(p, b) || p->budget.eligible & ~b->holders) return false;
+        if (!r->running) note_stuck(p, b, leaving, options.stuck);
+        return !b->departed;
+    }
+    p->advancing |= leaving;
+    if (!begin_recoding(p, r, b, k, options)) p->waiting_bytes += plan_width(p, k) * plan_share(plan_live(b), k);
+    return true;
+}
+
+static bool needs_mending(const struct plan *p, const struct plan_band *b)
+{
+    return b->bytes && !plan_recodes(b) && !is_sound(p, b);
+}
+
+static void mend_all(struct plan *p, struct recoding *r)
 {
     const struct plan_band *end = p->in->bands + p->in->nbands;
     plan_set urgencies = 0;
     for (const struct plan_band *b = p->in->bands; b < end; b++) {
         if (b->bytes && !b->settled) note_unsettled(p, b);
-        if (b->bytes && !is_sound(p, b)) urgencies |= plan_one(urgency_of(p, b));
+        if (b->bytes && plan_recodes(b)) watch_recoding(p, b);
+        if (needs_mending(p, b)) urgencies |= plan_one(urgency_of(p, b));
     }
     plan_for_each(urgency, urgencies)
     {
         for (const struct plan_band *b = p->in->bands; b < end; b++)
-            if (b->bytes && urgency_of(p, b) == urgency && !is_sound(p, b)) mend(p, b);
+            if (urgency_of(p, b) == urgency && needs_mending(p, b) && !narrow(p, r, b)) mend(p, b);
     }
 }
 
@@ -464,36 +586,110 @@ static bool is_at_rest(const struct plan *p, const struct plan_band *b, plan_set
     return b->settled && b->bytes && !(b->holders & ~ready) && !b->departed;
 }
 
-static bool should_merge(const struct plan *p, const struct plan_band *a, const struct plan_band *b)
+static bool are_small(const struct plan *p, const struct plan_band *a, const struct plan_band *b)
 {
-    uint64_t smaller = min_u64(a->bytes, b->bytes), larger = max_u64(a->bytes, b->bytes);
-    if (larger >= p->budget.band_bytes / SMALL_DIVISOR || !is_at_rest(p, a, 0) || !is_at_rest(p, b, 0)) return false;
+    uint64_t smaller = min_u64(plan_live(a), plan_live(b)), larger = max_u64(plan_live(a), plan_live(b));
+    if (larger >= p->budget.band_bytes / SMALL_DIVISOR) return false;
     return larger / MERGE_RATIO <= smaller || larger < p->in->segment_bytes / MERGE_RATIO;
 }
 
-/* Only bands with the same keepers can merge, so the smaller one may have to move first. */
-static void merge(struct plan *p, const struct plan_band *a, const struct plan_band *b)
+static bool should_merge(const struct plan *p, const struct plan_band *a, const struct plan_band *b)
+{
+    return a->k == b->k && are_small(p, a, b) && is_at_rest(p, a, 0) && is_at_rest(p, b, 0);
+}
+
+static bool are_aligned(const struct plan *p, const struct plan_band *a, const struct plan_band *b)
+{
+    return memcmp(a->columns, b->columns, p->in->nmembers) == 0;
+}
+
+/* A keeper cannot change its column. The small band therefore returns to copies, and recode() then gives it the columns
+ * of its neighbour. */
+static void realign(struct plan *p, struct recoding *r, const struct plan_band *small, const struct plan_band *large)
+{
+    if (p->waiting_bytes || r->running || small->k != r->columns || !recode_is_old(p, small) || !is_sound(p, large))
+        return;
+    struct recode_options options = recode_options(r, small, 0);
+    if (!options.stuck && !(large->holders & ~(options.takers & p->budget.voters)))
+        begin_recoding(p, r, small, 0, options);
+}
+
+/* Only bands with the same keepers and columns can merge, so the smaller one may have to move first. */
+static void merge(struct plan *p, struct recoding *r, const struct plan_band *a, const struct plan_band *b)
 {
     const struct plan_band *small = a->bytes < b->bytes ? a : b, *large = small == a ? b : a;
     plan_set takers = large->holders & ~small->holders;
     if (is_taken(p, a) || is_taken(p, b) || takers & cut_off(p, small)) return;
-    if (a->holders == b->holders)
-        act(p, a->first, b->last, a->holders);
+    if (a->k && !are_aligned(p, a, b))
+        realign(p, r, small, large);
+    else if (a->holders == b->holders)
+        act(p, a->first, b->last, a->holders, a->k);
     else if (!p->waiting_bytes && is_sound(p, large) && with_window(p, with_room(p, takers, small->bytes), 2) == takers)
         reassign(p, small, large->holders);
 }
 
-static void tidy(struct plan *p)
+/* Bands that can merge as they are go first, or one of them might be realigned with its other neighbour. */
+static void merge_aligned(struct plan *p, struct recoding *r)
+{
+    for (const struct plan_band *b = p->in->bands; b + 1 < p->in->bands + p->in->nbands && can_act(p); b++)
+        if (b->k && should_merge(p, b, b + 1) && are_aligned(p, b, b + 1)) merge(p, r, b, b + 1);
+}
+
+static void tidy(struct plan *p, struct recoding *r)
 {
     const struct plan_band *end = p->in->bands + p->in->nbands;
+    merge_aligned(p, r);
     for (const struct plan_band *b = p->in->bands; b < end && can_act(p); b++) {
         if (b->bytes == 0) {
-            act(p, b->first, b->last, 0);
+            act(p, b->first, b->last, 0, 0);
         } else if (b + 1 < end && should_merge(p, b, b + 1)) {
-            merge(p, b, b + 1);
+            merge(p, r, b, b + 1);
             b++;
         }
     }
+}
+
+/* ---- coding ---- */
+
+/* Returns a neighbour with this K that the band could merge with, or NULL. One that is busy may be getting that K. */
+static const struct plan_band *partner_of(const struct plan *p, const struct plan_band *b, unsigned k, plan_set takers)
+{
+    const struct plan_band *first = p->in->bands, *last = first + p->in->nbands - 1;
+    const struct plan_band *sides[] = {b > first ? b - 1 : NULL, b < last ? b + 1 : NULL};
+    for (unsigned i = 0; k && i < 2; i++) {
+        const struct plan_band *side = sides[i];
+        if (!side || !side->bytes || !are_small(p, side, b)) continue;
+        if (is_taken(p, side) || (side->k == k && is_sound(p, side) && !(side->holders & ~takers))) return side;
+    }
+    return NULL;
+}
+
+/* Returns true if more should change than the windows allow. */
+static bool recode(struct plan *p, struct recoding *r)
+{
+    enum kv_stuck stuck = KV_STUCK_NOT;
+    for (const struct plan_band *b = p->in->bands; b < p->in->bands + p->in->nbands; b++) {
+        const unsigned k = recode_wanted(r, b);
+        if (k == b->k || !b->bytes || !b->proven || plan_recodes(b) || is_taken(p, b)) continue;
+        struct recode_options options = recode_options(r, b, k);
+        if (options.stuck && (!stuck || stuck == KV_STUCK_SOURCE)) stuck = options.stuck;
+        if (options.stuck || (!b->settled && is_sound(p, b))) continue;
+        const struct plan_band *partner = partner_of(p, b, k, options.takers);
+        if (partner && is_taken(p, partner)) continue;
+        if (partner) options.takers = partner->holders;
+        if (!begin_recoding(p, r, b, k, options)) return true;
+        if (partner) p->actions[p->nactions - 1].model = partner->last;
+    }
+    if (!r->running) p->recoding_stuck = stuck;
+    return false;
+}
+
+/* A drain that lacks space is not stuck while coding frees some. */
+static void await_coding(struct plan *p, const struct recoding *r)
+{
+    if (!p->lacks_room || !recode_frees_space(r)) return;
+    plan_for_each(m, p->budget.all) p->advancing |= p->stuck[m] == KV_STUCK_SPACE ? plan_one(m) : 0;
+    if (p->obstacle == KV_STUCK_SPACE) p->obstacle = KV_STUCK_NOT;
 }
 
 /* ---- rebalancing ---- */
@@ -573,7 +769,7 @@ static plan_set overcommitted(const struct plan *p)
 /* The fullest member is relieved first. The others wait, or they might pass on bands that they later get back. */
 static void rebalance(struct plan *p)
 {
-    plan_set sources = p->budget.eligible & (p->budget.complete | overcommitted(p)) & ~indispensable(p, 1);
+    plan_set sources = p->budget.eligible & (p->budget.complete | overcommitted(p)) & ~indispensable(p, 1, 0);
     while (sources) {
         unsigned fullest = plan_first(sources);
         plan_for_each(m, sources) fullest = fill_of(p, m) > fill_of(p, fullest) ? m : fullest;
@@ -590,7 +786,12 @@ void plan_decide(struct plan *p)
     if (!p->budget.placing) return;
     cut(p);
     shed(p);
-    mend_all(p);
-    tidy(p);
-    if (!p->waiting_bytes) rebalance(p);
+    struct recoding r;
+    recode_survey(&r, p);
+    p->recoding_bytes = recode_pending(&r);
+    mend_all(p, &r);
+    const bool waits = p->waiting_bytes || (p->recoding_bytes && recode(p, &r));
+    await_coding(p, &r);
+    tidy(p, &r);
+    if (!waits) rebalance(p);
 }

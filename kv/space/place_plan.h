@@ -7,8 +7,9 @@
  *   1. It cuts new bands from the open range.
  *   2. It sheds: if a member has no space for bands that wait for an absent holder, they go to the other holders alone.
  *   3. It mends bands that have the wrong holders, those with the fewest copies first.
- *   4. It deletes empty bands and merges small ones.
- *   5. If no mending is waiting, it rebalances. */
+ *   4. If no mending is waiting, it changes the code of a few bands (place_recode.h).
+ *   5. It deletes empty bands and merges small ones.
+ *   6. If nothing else is waiting, it rebalances. */
 #ifndef QFS_KV_SPACE_PLACE_PLAN_H
 #define QFS_KV_SPACE_PLACE_PLAN_H
 
@@ -44,8 +45,11 @@ struct plan_input {
     const struct plan_band *bands;     /* ascending */
     size_t nbands;
     uint64_t open_first, open_bytes;
-    bool open_idle; /* The open range has not grown for a while. */
-    bool pressed;   /* Writes are waiting for space in a log. */
+    bool open_idle;          /* The open range has not grown for a while. */
+    uint32_t open_s;         /* for which it has had data */
+    uint64_t now_s;          /* since 1970 */
+    uint64_t reserved_bytes; /* by fallocate */
+    bool pressed;            /* Writes are waiting for space in a log. */
     uint64_t segment_bytes;
     uint64_t band_bytes_max; /* 0: BUDGET_BAND_BYTES_MAX */
     /* As kv__bands_cut(). If it is NULL, nothing is cut. */
@@ -57,7 +61,8 @@ struct plan_input {
 struct plan_action {
     uint64_t first, last;
     plan_set holders;
-    uint8_t k; /* see kv_op_band_code() */
+    uint8_t k;      /* see kv_op_band_code() */
+    uint64_t model; /* likewise */
 };
 
 struct plan {
@@ -66,6 +71,7 @@ struct plan {
     uint64_t incoming[RAFT_PEERS_MAX]; /* the bands that it has been assigned and still has to fetch */
     uint64_t stranded[RAFT_PEERS_MAX]; /* the part of that which has no counted copy within reach */
     uint64_t band_total;               /* the live bytes of all bands */
+    uint64_t band_weight;              /* the live bytes that would take as much space if they had copies */
     plan_set fetching;                 /* members that have a band to fetch of which a copy may be reachable */
 
     uint32_t nactions;
@@ -83,6 +89,8 @@ struct plan {
 void plan_survey(struct plan *p, const struct plan_input *in);
 /* Adds the actions of one round, and updates the figures as if they had been applied. */
 void plan_decide(struct plan *p);
+/* Returns whether coding is about to free space. */
+bool plan_frees_space(const struct plan *p);
 /* Describes the copies. It fills in everything except the rate and the figures of df. */
 void plan_describe(const struct plan *p, struct kv_copies_status *out);
 
@@ -108,6 +116,37 @@ static inline unsigned plan_equivalent(const struct plan_band *b, plan_set membe
                                            : b->columns[m] < RAFT_PEERS_MAX ? plan_one(b->columns[m])
                                                                             : 0;
     return band_equivalent(b->kept_k, plan_count(different));
+}
+
+static inline uint64_t plan_kept_bytes(const struct plan_band *b) { return plan_share(plan_live(b), b->kept_k); }
+static inline bool plan_recodes(const struct plan_band *b) { return b->k != b->kept_k; }
+
+/* Returns the number of holders that a band with this K should have. Columns without any parity would be less safe
+ * than a single copy. */
+static inline unsigned plan_width(const struct plan *p, unsigned k)
+{
+    return k ? k + (unsigned)max_u64(p->budget.k, 2) - 1 : p->budget.k;
+}
+
+static inline bool plan_is_too_wide(const struct plan *p, const struct plan_band *b)
+{
+    return b->k && plan_width(p, b->k) > plan_count(p->budget.eligible);
+}
+
+/* Returns the members that cannot fetch a band, because too many of their links to its reachable copies are down. */
+static inline plan_set plan_cut_off(const struct plan *p, const struct plan_band *b)
+{
+    plan_set sources = b->copies & p->budget.reachable, suspects = 0, members = 0;
+    plan_for_each(m, sources) suspects |= p->in->cut_from[m];
+    if (!b->proven || !suspects || !plan_equivalent(b, sources)) return 0;
+    plan_for_each(m, suspects & p->budget.all)
+    {
+        plan_set linked = sources;
+        for (unsigned source = 0; source < p->in->nmembers; source++)
+            if (source != m && p->in->cut_from[source] & plan_one(m)) linked &= (plan_set)~plan_one(source);
+        if (!plan_equivalent(b, linked)) members |= plan_one(m);
+    }
+    return members;
 }
 
 /* Returns the members that are known to have all of the band, or of their column. */

@@ -91,6 +91,8 @@ static struct plan_member describe(struct place_member *member, const struct nod
     const struct node_report *report = &member->report;
     member->drain_index = !draining ? 0 : member->drain_index ? member->drain_index : env->store->local.applied;
     member->loss_index = !report->degraded ? 0 : member->loss_index ? member->loss_index : env->store->local.applied;
+    bool is_whole = member->reachable && report->complete && !report->degraded;
+    uint64_t usual_bytes = is_whole ? 0 : kv__member_space(env->store->map, member->id).disk_bytes;
     return (struct plan_member){.id = member->id,
                                 .voter = seat->voter,
                                 .witness = member->reachable ? report->witness != 0 : (flags & MEMBER_WITNESS) != 0,
@@ -105,6 +107,7 @@ static struct plan_member describe(struct place_member *member, const struct nod
                                 .shortage = shortage_in(report, env),
                                 .capacity = min_u64(report->capacity, LOG_CAPACITY_MAX),
                                 .disk_bytes = min_u64(report->disk_bytes, LOG_CAPACITY_MAX),
+                                .usual_bytes = min_u64(usual_bytes, LOG_CAPACITY_MAX),
                                 .free_bytes = report->free_bytes,
                                 .lost_bytes = report->lost_bytes,
                                 .drain_index = member->drain_index,
@@ -191,6 +194,7 @@ void place_view_tick(struct place_view *v, const struct kv__place_env *env)
     struct node_status status;
     node_status(*env->node, &status);
     v->ticks += v->ticks < REPORTING_TICKS;
+    v->input.open_s = kv__bands_open_bytes(env->store) ? v->input.open_s + 1 : 0;
     for (struct place_member *m = v->members; m < v->members + v->input.nmembers; m++) {
         m->silent_ticks += m->silent_ticks < UINT32_MAX;
         m->present_ticks += m->present_ticks < UINT32_MAX;
@@ -301,7 +305,8 @@ static void update_bands(struct place_view *v, const struct kv__store *st)
         struct plan_band b = old && !old->stale ? *old : load_band(v, st->map, last);
         b.coded_live = bytes;
         b.bytes = plan_share(bytes, b.k);
-        if (old && old->stale && old->proven) note_arrivals(v, b.copies & ~old->copies, b.bytes);
+        if (old && old->stale && old->proven)
+            note_arrivals(v, plan_recodes(old) ? b.confirmed & ~old->confirmed : b.copies & ~old->copies, b.bytes);
         v->bands[to] = b;
     }
     v->input.nbands = count;
@@ -312,6 +317,10 @@ void place_view_update(struct place_view *v, const struct kv__place_env *env)
     place_view_members(v, env);
     update_bands(v, env->store);
     v->input.settings = kv__copies_load(env->store->map);
+    const int64_t wall = clock_wall(env->clock);
+    v->input.now_s = wall > 0 ? (uint64_t)wall / NS_PER_S : 0;
+    v->input.reserved_bytes = fs_reserved(&env->store->fs);
+    if (v->input.open_first != kv__bands_open_first(env->store)) v->input.open_s = 0;
     v->input.open_first = kv__bands_open_first(env->store);
     v->input.open_bytes = kv__bands_open_bytes(env->store);
     v->input.segment_bytes = node_room_step(*env->node);

@@ -283,25 +283,27 @@ static void give_free_columns(struct band *b, bool to_keepers)
 }
 
 /* In a new code, the keepers come last and so take the parity, which they can compute from what they have. */
-static void order_columns(struct band *b, const struct band *before)
+static void order_columns(struct band *b, const struct band *before, const struct band *model)
 {
     memset(b->code.columns, NO_COLUMN, b->holders.n);
     retain_columns(b, &b->keepers, &b->kept_code);
     retain_columns(b, &before->holders, &before->code);
+    retain_columns(b, &model->holders, &model->code);
     give_free_columns(b, false);
     give_free_columns(b, true);
     check(is_valid_code(&b->code, b->holders.n));
 }
 
 /* Gives `b` the keepers of the bands that it replaces. Returns false if it cannot replace them. */
-static bool inherit(const struct kv__store *st, struct band *b, uint64_t seen)
+static bool inherit(const struct kv__store *st, struct band *b, uint64_t seen, uint64_t model_last)
 {
-    struct band part;
+    struct band part, model = {0};
+    if (model_last) kv__band_from(st->map, model_last, &model);
     if (!kv__band_from(st->map, b->first, &part) || part.first != b->first) return false;
     b->keepers = part.keepers;
     b->kept_code = part.kept_code;
     if (b->code.k && !b->keepers.n) return false;
-    if (b->code.k) order_columns(b, &part);
+    if (b->code.k) order_columns(b, &part, &model);
     do {
         if (part.generation > seen || !band_same(&part.keepers, &b->keepers)) return false;
         if (memcmp(&part.kept_code, &b->kept_code, sizeof b->kept_code) != 0) return false;
@@ -326,7 +328,7 @@ static void assign(struct kv__store *st, const struct kv_op *op, uint64_t index)
     if (b.first == kv__bands_open_first(st) && !b.striped) {
         create(st, &b);
     } else {
-        if (!inherit(st, &b, op->ino)) return;
+        if (!inherit(st, &b, op->ino, op->len)) return;
         size_t from = position_of(st, b.first);
         uint64_t merged = delete_bands(st, from, position_of(st, b.last));
         sizes(st)[from].bytes += merged;

@@ -47,7 +47,8 @@ uint64_t kv__bands_cut(const struct kv__store *st, uint64_t first, uint64_t max_
  * operation borrows `holders`. */
 struct kv_op kv_op_band_assign(uint64_t first, uint64_t last, const struct band_members *holders, uint64_t seen);
 /* The same with `k` data columns, or with copies if that is 0. A code needs a band that has settled before, and at
- * least `k` holders. While K stays, the keepers retain their columns, and new holders take the lowest free ones. */
+ * least `k` holders. While K stays, the keepers retain their columns, and new holders take the lowest free ones.
+ * The caller may set `len` to the last index of a *model* band, whose columns a new code then takes. */
 struct kv_op kv_op_band_code(uint64_t first, uint64_t last, const struct band_members *holders, unsigned k,
                              uint64_t seen);
 /* Deletes the band if it has no live bytes. */

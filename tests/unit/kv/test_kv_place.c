@@ -18,7 +18,7 @@ static struct plan_band bands[BANDS_MAX];
 static struct plan_input in;
 static struct plan plan;
 static struct kv_copies_status status;
-static uint64_t moved_bytes;
+static uint64_t moved_bytes, recodings;
 
 static uint64_t cut(void *arg, uint64_t first, uint64_t max_bytes, uint64_t *bytes)
 {
@@ -57,11 +57,38 @@ static void decide(void)
     plan_describe(&plan, &status);
 }
 
+/* The columns of a change that has not settled are in `planned`, by the band's first entry. */
+static uint8_t planned[BANDS_MAX * 4][RAFT_PEERS_MAX];
+
+static void set_live(struct plan_band *b, uint64_t live)
+{
+    b->coded_live = live;
+    b->bytes = plan_share(live, b->k);
+}
+
+static void order_columns(struct plan_band *b, uint64_t model)
+{
+    assert_true(b->first < sizeof planned / sizeof *planned);
+    uint8_t *columns = memset(planned[b->first], UINT8_MAX, RAFT_PEERS_MAX);
+    for (const struct plan_band *other = bands; other < bands + in.nbands; other++)
+        if (other->last == model) memcpy(columns, planned[other->first], RAFT_PEERS_MAX);
+    if (!plan_recodes(b)) plan_for_each(m, b->holders & b->keepers) columns[m] = b->columns[m];
+    for (unsigned keepers = 0; keepers < 2; keepers++) {
+        plan_for_each(m, b->holders & (keepers ? b->keepers : ~b->keepers))
+        {
+            for (uint8_t column = 0; columns[m] == UINT8_MAX; column++)
+                if (!memchr(columns, column, RAFT_PEERS_MAX)) columns[m] = column;
+        }
+    }
+    if (!plan_recodes(b)) plan_for_each(m, b->holders) b->columns[m] = columns[m];
+}
+
 static void apply(const struct plan_action *action)
 {
     struct plan_band *b = bands, *end = bands + in.nbands;
     if (action->first == in.open_first) {
         *end = (struct plan_band){.first = action->first, .last = action->last, .holders = action->holders};
+        end->born_s = in.now_s;
         end->bytes = (end->last - end->first + 1) * MIB;
         in.open_bytes -= end->bytes;
         in.open_first = end->last + 1;
@@ -73,13 +100,19 @@ static void apply(const struct plan_action *action)
     if (!action->holders) assert_int_equal(b->bytes, 0);
     if (!action->holders || b->last != action->last) {
         assert_true(gone->last == action->last && gone->keepers == b->keepers);
-        b->bytes += gone->bytes;
+        if (b->k) assert_memory_equal(b->columns, gone->columns, in.nmembers);
+        set_live(b, plan_live(b) + plan_live(gone));
         b->last = gone->last;
         memmove(gone, gone + 1, (size_t)(end - gone - 1) * sizeof *b);
         in.nbands--;
     }
     if (!action->holders) return;
     b->holders = action->holders;
+    const uint64_t live = plan_live(b);
+    recodings += b->k != action->k;
+    b->k = action->k;
+    set_live(b, live);
+    if (b->k) order_columns(b, action->model);
     b->copies = b->keepers;
     b->confirmed = 0;
     b->settled = b->departed = false;
@@ -87,16 +120,18 @@ static void apply(const struct plan_action *action)
 
 static bool confirm(struct plan_band *b)
 {
-    bool has_source = !b->proven || b->copies & plan.budget.reachable;
+    bool has_source = !b->proven || plan_equivalent(b, b->copies & plan.budget.reachable);
     plan_set more = has_source ? b->holders & plan.budget.reachable & ~b->confirmed : 0;
-    if (b->proven) more &= (plan_set)(b->copies | ~plan.budget.stalled);
+    if (b->proven) more &= (plan_set)((plan_recodes(b) ? 0 : b->copies) | ~plan.budget.stalled);
     if (!more) return false;
     if (b->proven) moved_bytes += plan_count(more & ~b->copies) * b->bytes;
     b->confirmed |= more;
-    b->copies |= more;
+    if (!plan_recodes(b)) b->copies |= more;
     if (b->confirmed != b->holders) return true;
     b->settled = b->proven = true;
     b->keepers = b->copies = b->holders;
+    b->kept_k = b->k;
+    if (b->k) memcpy(b->columns, planned[b->first], RAFT_PEERS_MAX);
     return true;
 }
 
@@ -524,7 +559,7 @@ static void counts_a_future_sole_holder_as_a_last_copy(void **state)
     BEGIN(2, 8, 8, 8);
     write_up_to(MIB);
     assert_int_equal(status.members[0].last_copy_bytes, 0);
-    apply(&(struct plan_action){bands[0].first, bands[0].last, C});
+    apply(&(struct plan_action){bands[0].first, bands[0].last, .holders = C});
     decide();
     assert_int_equal(status.members[2].last_copy_bytes, MIB);
 }
@@ -708,6 +743,218 @@ static void a_repair_that_cannot_finish_leaves_space_for_writes(void **state)
     assert_int_equal(write_up_to(400 * MIB), 400 * MIB);
 }
 
+/* ---- parity ---- */
+
+static uint64_t bytes_with(unsigned k, unsigned holders)
+{
+    uint64_t bytes = 0;
+    for (const struct plan_band *b = bands; b < bands + in.nbands; b++)
+        if (b->settled && b->k == k && plan_count(b->holders) == holders) bytes += plan_live(b);
+    return bytes;
+}
+
+static void write_coded(uint64_t bytes)
+{
+    in.settings.parity.on = true;
+    for (uint64_t written = 1; written; bytes -= written) written = write_up_to(bytes);
+    recodings = moved_bytes = 0;
+}
+
+static void codes_bands_by_their_age_a_few_at_a_time(void **state)
+{
+    BEGIN(3, 8, 8, 8, 8, 8);
+    in.settings.parity = (struct kv_parity){.on = true, .after_s = 100};
+    write_up_to(3 * GIB);
+    in.now_s = 99;
+    write_up_to(GIB);
+    assert_int_equal(bytes_with(0, 3), 4 * GIB);
+    in.now_s = 100;
+    decide();
+    assert_in_range(plan.nactions, 2, 8);
+    assert_int_equal(plan.recoding_bytes, 3 * GIB);
+    come_to_rest();
+    assert_true(bytes_with(3, 5) == 3 * GIB && bytes_with(0, 3) == GIB && !plan.recoding_bytes);
+}
+
+static void cuts_a_growing_open_range_for_coding(void **state)
+{
+    BEGIN(2, 8, 8, 8);
+    write_coded(GIB);
+    in.open_bytes = MIB;
+    assert_false(step());
+    assert_int_equal(plan.recoding_bytes, MIB);
+    in.open_s = 20;
+    while (step()) continue;
+    assert_int_equal(bytes_with(2, 3), GIB + MIB);
+}
+
+static void a_full_cluster_codes_young_bands_until_a_fifth_is_free(void **state)
+{
+    BEGIN(3, 8, 8, 8, 8, 8);
+    const uint64_t written = write_up_to(UINT64_MAX);
+    in.settings.parity = (struct kv_parity){.on = true, .after_s = 100};
+    plan_survey(&plan, &in);
+    assert_true(plan_frees_space(&plan));
+    come_to_rest();
+    assert_in_range(budget_available(&plan.budget), written / 4, written / 3);
+    assert_false(plan_frees_space(&plan));
+}
+
+static void fills_disks_with_columns(void **state)
+{
+    static const struct {
+        unsigned copies, disks[RAFT_PEERS_MAX], bound;
+    } layouts[] = {{2, {4, 4, 4}, 8},          {3, {4, 4, 4, 4, 4}, 12},   {3, {4, 4, 4, 4, 4, 4, 4, 4}, 21},
+                   {2, {4, 4, 8, 12, 16}, 28}, {3, {4, 4, 8, 12, 16}, 16}, {2, {4, 4, 8}, 8}};
+    for (size_t i = 0; i < sizeof layouts / sizeof *layouts; i++) {
+        begin(layouts[i].copies, layouts[i].disks);
+        write_coded(UINT64_MAX);
+        assert_in_range(plan.band_total, layouts[i].bound * GIB / 100 * 93, budget_size(&plan.budget));
+        assert_true(budget_size(&plan.budget) < plan.band_total / 100 * 108);
+        for (unsigned m = 0; m < in.nmembers; m++) assert_true(plan.budget.assigned[m] < in.members[m].capacity);
+    }
+}
+
+static void df_counts_coded_data_once_and_offers_what_its_deletion_frees(void **state)
+{
+    BEGIN(3, 9, 9, 9, 9, 9);
+    decide();
+    const struct budget_balance empty = budget_balance(&plan.budget);
+    write_coded(9 * GIB);
+    const struct budget_balance b = budget_balance(&plan.budget);
+    assert_in_range(b.size, 19 * GIB - MIB, 19 * GIB);
+    assert_in_range(empty.available - b.available, 5 * GIB + 19 * MIB, 5 * GIB + 21 * MIB); /* with the checksums */
+    assert_in_range(budget_offer(&empty, 0) - budget_offer(&b, 9 * GIB), 0, 21 * MIB);
+}
+
+static void the_code_follows_the_voters_and_the_copies(void **state)
+{
+    BEGIN(2, 8, 8, 8);
+    write_coded(4 * GIB);
+    add_member(8);
+    in.members[3].voter = false;
+    come_to_rest();
+    assert_int_equal(recodings, 0);
+    in.members[3].voter = true;
+    come_to_rest();
+    assert_int_equal(bytes_with(3, 4), 4 * GIB);
+    in.settings.copies = 3;
+    come_to_rest();
+    assert_int_equal(bytes_with(2, 4), 4 * GIB);
+    drain(0);
+    while (step()) assert_true(!status.stuck && !status.members[0].stuck);
+    assert_true(bytes_with(0, 3) == 4 * GIB && !held(0));
+}
+
+static void silence_and_lost_space_change_no_code(void **state)
+{
+    BEGIN(3, 8, 8, 8, 8, 8);
+    write_coded(4 * GIB);
+    make_out(0);
+    in.members[0].capacity = in.members[0].disk_bytes = 0;
+    in.members[1].capacity = in.members[2].capacity = in.members[2].disk_bytes = 2 * GIB;
+    in.members[2].usual_bytes = 8 * GIB;
+    write_up_to(100 * MIB);
+    assert_true(budget_columns(&plan.budget) == 3 && !recodings);
+    assert_true(plan.obstacle == KV_STUCK_MEMBERS && plan.recoding_stuck == KV_STUCK_MEMBERS);
+}
+
+static void a_learner_replaces_a_dead_holder_in_the_same_code(void **state)
+{
+    BEGIN(2, 8, 8, 8);
+    write_coded(4 * GIB);
+    make_out(0);
+    drain(0);
+    add_member(8);
+    in.members[3].voter = false;
+    come_to_rest();
+    assert_true(!recodings && !held(0) && bytes_with(2, 3) == 4 * GIB);
+    assert_int_equal(moved_bytes, 2 * GIB);
+}
+
+static void fewer_copies_drop_parity_columns(void **state)
+{
+    BEGIN(3, 8, 8, 8, 8);
+    in.settings.parity.columns = 2;
+    write_coded(4 * GIB);
+    in.settings.copies = 2;
+    decide();
+    assert_int_equal(plan.nactions, in.nbands);
+    for (size_t i = 0; i < in.nbands; i++)
+        assert_int_equal(bands[i].columns[plan_first(bands[i].holders & ~plan.actions[i].holders)], 3);
+}
+
+static void returns_to_copies_as_far_as_writes_still_fit(void **state)
+{
+    BEGIN(3, 8, 8, 8, 8, 8);
+    write_coded(16 * GIB);
+    drain(0);
+    come_to_rest();
+    assert_int_equal(status.members[0].stuck, KV_STUCK_SPACE);
+    in.members[0].draining = in.settings.parity.on = false;
+    come_to_rest();
+    assert_true(bytes_with(0, 3) > 2 * GIB && plan.recoding_stuck == KV_STUCK_SPACE && !status.stuck);
+    assert_int_equal(plan.recoding_bytes, 16 * GIB - bytes_with(0, 3));
+    assert_int_equal(write_up_to(700 * MIB), 700 * MIB);
+}
+
+static void takes_back_a_change_that_loses_a_holder(void **state)
+{
+    enum { DIES, DIES_CONFIRMED, STALLS, FILLS, FINDS_LOSS, FAULTS };
+    for (unsigned fault = 0; fault < FAULTS; fault++) {
+        BEGIN(2, 8, 8, 8);
+        write_up_to(100 * MIB);
+        const uint64_t available = budget_available(&plan.budget);
+        in.settings.parity.on = true;
+        step();
+        decide();
+        assert_true(bands[0].k == 2 && !plan.nactions && budget_available(&plan.budget) <= available);
+        const unsigned m = fault == FILLS ? 2 : 0;
+        set_up(m, fault > DIES_CONFIRMED);
+        if (fault == DIES_CONFIRMED || fault == FINDS_LOSS) bands[0].confirmed = plan_one(m);
+        if (fault == FINDS_LOSS) bands[0].excused = plan_one(m);
+        if (fault == FILLS) in.members[m].capacity = MIB;
+        in.members[m].stalled = fault == STALLS;
+        decide();
+        assert_true(plan.nactions == 1 && !plan.actions[0].k && plan.actions[0].holders == (A | B));
+    }
+}
+
+static void finishes_a_change_whose_old_code_is_out_of_reach(void **state)
+{
+    BEGIN(2, 8, 8, 8, 8, 8);
+    write_coded(100 * MIB);
+    in.settings.parity.on = false;
+    step();
+    assert_int_equal(bands[0].holders, A | B);
+    bands[0].confirmed = A;
+    set_up(1, false);
+    set_up(2, false);
+    decide();
+    assert_true(plan.nactions == 1 && !plan.actions[0].k && plan.actions[0].holders == A);
+}
+
+static void a_band_with_lost_data_keeps_its_code(void **state)
+{
+    BEGIN(2, 8, 8, 8);
+    write_coded(GIB);
+    bands[0].excused = A;
+    in.settings.parity.on = false;
+    come_to_rest();
+    assert_true(bytes_with(2, 3) == plan_live(&bands[0]) && plan.recoding_stuck == KV_STUCK_SOURCE);
+}
+
+static void merges_small_bands_whose_columns_differ(void **state)
+{
+    BEGIN(3, 8, 8, 8, 8, 8, 8, 8, 8);
+    write_coded(12 * GIB);
+    const size_t count = in.nbands;
+    for (size_t i = 0; i < count; i++) set_live(&bands[i], (1 + i % 3) * MIB);
+    come_to_rest();
+    assert_true(in.nbands <= count / 6 && recodings <= 2 * count);
+    assert_int_equal(bytes_with(4, 6), plan.band_total);
+}
+
 /* ---- scale ---- */
 
 static void a_round_is_bounded_at_50000_bands(void **state)
@@ -774,6 +1021,20 @@ int main(void)
         cmocka_unit_test(a_member_without_its_disk_holds_only_what_fits),
         cmocka_unit_test(a_stalled_move_goes_to_another_member_or_is_reported),
         cmocka_unit_test(a_repair_that_cannot_finish_leaves_space_for_writes),
+        cmocka_unit_test(codes_bands_by_their_age_a_few_at_a_time),
+        cmocka_unit_test(cuts_a_growing_open_range_for_coding),
+        cmocka_unit_test(a_full_cluster_codes_young_bands_until_a_fifth_is_free),
+        cmocka_unit_test(fills_disks_with_columns),
+        cmocka_unit_test(df_counts_coded_data_once_and_offers_what_its_deletion_frees),
+        cmocka_unit_test(the_code_follows_the_voters_and_the_copies),
+        cmocka_unit_test(silence_and_lost_space_change_no_code),
+        cmocka_unit_test(a_learner_replaces_a_dead_holder_in_the_same_code),
+        cmocka_unit_test(fewer_copies_drop_parity_columns),
+        cmocka_unit_test(returns_to_copies_as_far_as_writes_still_fit),
+        cmocka_unit_test(takes_back_a_change_that_loses_a_holder),
+        cmocka_unit_test(finishes_a_change_whose_old_code_is_out_of_reach),
+        cmocka_unit_test(a_band_with_lost_data_keeps_its_code),
+        cmocka_unit_test(merges_small_bands_whose_columns_differ),
         cmocka_unit_test(a_round_is_bounded_at_50000_bands),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,135 @@
+/* place_recode.c - see place_recode.h.
+ *
+ * A change to a larger K frees space, so it may use the members' reserves. A change to a smaller K or to copies takes
+ * space. It leaves some for writes, unless the members are too few for the old code and all data fits in the new. */
+#include "kv/space/place_recode.h"
+
+enum {
+    RUNNING_MAX = 8,
+    USED_PER_FREE = 4, /* With more, age is ignored. */
+    OPEN_MIN_S = 20,   /* An open range that keeps growing is cut after this long, */
+    OPEN_DIVISOR = 8,  /* or after this part of the age for coding. */
+};
+
+/* A silent member counts with the space that it last reported. */
+static bool is_nearly_full(const struct plan *p)
+{
+    const struct budget *b = &p->budget;
+    const plan_set members = b->eligible & ~b->out;
+    uint64_t room[RAFT_PEERS_MAX] = {0}, unplaced = b->open_bytes + p->in->reserved_bytes;
+    plan_for_each(m, members) room[m] = b->members[m].disk_bytes ? budget_room(b, m) : LOG_CAPACITY_MAX;
+    const uint64_t left = plan_minus(budget_bound(room, members, b->k), unplaced);
+    return plan_count(members) >= b->k && left < (p->band_total + unplaced) / USED_PER_FREE;
+}
+
+bool recode_is_old(const struct plan *p, const struct plan_band *b)
+{
+    return plan_minus(p->in->now_s, b->born_s) >= p->in->settings.parity.after_s;
+}
+
+/* A larger K never needs more space, so it stays while the settings allow it and its holders can. The sizes of the
+ * disks therefore cannot make a band change back and forth. */
+static bool may_stay_wider(const struct plan *p, const struct plan_band *b)
+{
+    const struct budget *budget = &p->budget;
+    const struct kv_parity parity = budget->settings.parity;
+    if (!parity.on || budget->k < 2 || (parity.columns && b->k > parity.columns)) return false;
+    plan_set possible = b->holders & budget->eligible;
+    plan_for_each(m, budget->eligible & ~possible)
+    {
+        if (!budget->members[m].reachable || budget_room(budget, m) >= b->bytes) possible |= plan_one(m);
+    }
+    return plan_count(possible) >= plan_width(p, b->k);
+}
+
+unsigned recode_wanted(const struct recoding *r, const struct plan_band *b)
+{
+    if (!b->k) return r->ignores_age || recode_is_old(r->plan, b) ? r->columns : 0;
+    return b->k > r->columns && may_stay_wider(r->plan, b) ? b->k : r->columns;
+}
+
+void recode_note_running(struct recoding *r, const struct plan_band *b)
+{
+    r->running++;
+    plan_for_each(m, b->holders & b->keepers) r->overlap[m] += min_u64(b->bytes, plan_kept_bytes(b));
+}
+
+void recode_survey(struct recoding *r, const struct plan *p)
+{
+    const struct budget *budget = &p->budget;
+    *r = (struct recoding){.plan = p, .columns = budget_columns(budget)};
+    r->ignores_age = r->columns && is_nearly_full(p);
+    const plan_set members = budget->eligible & budget->reachable;
+    r->all_fits =
+        p->band_total <= (r->columns ? budget_holds_coded(budget, members, r->columns) : budget_holds(budget, members));
+    for (const struct plan_band *b = p->in->bands; b < p->in->bands + p->in->nbands; b++) {
+        if (b->bytes && plan_recodes(b)) recode_note_running(r, b);
+        const unsigned k = recode_wanted(r, b);
+        if (k > b->kept_k) plan_for_each(m, b->keepers) r->gain[m] += plan_kept_bytes(b) - plan_share(plan_live(b), k);
+    }
+}
+
+/* Returns the bytes that may be assigned to the member. It borrows from its reserve only what it is going to free. */
+static uint64_t limit_of(const struct recoding *r, const struct plan_band *b, unsigned k, unsigned m)
+{
+    const struct budget *budget = &r->plan->budget;
+    const uint64_t usable = budget_usable(budget, m);
+    if (k > b->k) return usable + min_u64(r->gain[m], budget->cut_bytes);
+    return r->all_fits && plan_is_too_wide(r->plan, b) ? usable : plan_minus(usable, budget_spared(budget, m));
+}
+
+struct recode_options recode_options(const struct recoding *r, const struct plan_band *b, unsigned k)
+{
+    const struct plan *p = r->plan;
+    const struct budget *budget = &p->budget;
+    check(b->proven && !plan_recodes(b));
+    if (b->excused || !plan_equivalent(b, b->copies & b->keepers & budget->reachable))
+        return (struct recode_options){.stuck = KV_STUCK_SOURCE};
+    plan_set able = budget->eligible & budget->complete & ~plan_cut_off(p, b) & (b->copies | ~b->keepers);
+    if (!plan_is_too_wide(p, b)) able &= (plan_set)~budget->degraded;
+    if (k > b->k) able &= budget->voters | b->holders;
+
+    struct recode_options options = {0};
+    const uint64_t share = plan_share(plan_live(b), k);
+    plan_for_each(m, able & ~budget_cramped(budget))
+    {
+        const uint64_t old = b->holders & plan_one(m) ? b->bytes : 0, peak = budget->assigned[m] + share;
+        const uint64_t capacity = plan_minus(budget->members[m].capacity, 2 * budget->segment_bytes);
+        if (peak > capacity || (share > old && peak - old > limit_of(r, b, k, m))) continue;
+        options.takers |= plan_one(m);
+        if (r->running < RUNNING_MAX && peak + r->overlap[m] <= capacity) options.open |= plan_one(m);
+    }
+    const unsigned width = plan_width(p, k), roomy = plan_count(options.takers);
+    options.takers &= (plan_set)~budget->stalled;
+    options.open &= options.takers;
+    if (plan_count(options.takers) < width)
+        options.stuck = plan_count(able) < width ? KV_STUCK_MEMBERS : roomy < width ? KV_STUCK_SPACE : KV_STUCK_STALLED;
+    return options;
+}
+
+bool recode_wants_cut(const struct plan *p)
+{
+    const uint32_t after_s = p->in->settings.parity.after_s, open_s = p->in->open_s;
+    if (!budget_columns(&p->budget)) return false;
+    return (p->in->open_idle && open_s >= after_s) || open_s >= max_u64(OPEN_MIN_S, after_s / OPEN_DIVISOR);
+}
+
+uint64_t recode_pending(const struct recoding *r)
+{
+    const struct plan_input *in = r->plan->in;
+    uint64_t bytes = r->columns && !in->settings.parity.after_s ? in->open_bytes : 0;
+    for (const struct plan_band *b = in->bands; b < in->bands + in->nbands; b++)
+        if (plan_recodes(b) || recode_wanted(r, b) != b->k) bytes += plan_live(b);
+    return bytes;
+}
+
+bool recode_frees_space(const struct recoding *r)
+{
+    const struct plan_input *in = r->plan->in;
+    for (const struct plan_band *b = in->bands; r->columns && b < in->bands + in->nbands; b++) {
+        if (!b->bytes || !b->proven) continue;
+        const unsigned k = plan_recodes(b) ? b->k : recode_wanted(r, b);
+        if (k > b->kept_k && (plan_recodes(b) || !recode_options(r, b, k).stuck)) return true;
+    }
+    return false;
+}
