@@ -33,5 +33,7 @@ int kv_offline_check(const struct kv_offline *state, struct buf *why);
 void kv_command_file_data(struct slice command, thin_omit_fn *omit, void *ctx);
 /* Takes the first bytes of a command. Returns its time in nanoseconds since 1970, or 0. */
 int64_t kv_command_time(struct slice start);
+/* Finds the first band that ends at or after `index`. */
+bool kv_offline_band_from(const struct kv_offline *state, uint64_t index, struct band *out);
 
 #endif

@@ -755,7 +755,8 @@ A confined identity can use *--replace* only with *--dry-run*.
 *--from-survivor* _DIR_
 	Read the data directory of a stopped node instead of a cluster; see LAST-DISK.md. Repeat the option for each
 	survivor. Without *--path* and *--snapshot*, the command also checks the data of the snapshots. It cannot be
-	combined with *--since*.
+	combined with *--since*. If the data has parity, a single _DIR_ with the archive /dev/null checks only that
+	node's share.
 
 *--store* _DIR_
 	With *--from-survivor*, a data disk that is not at its recorded path, or whose own data directory is lost. Repeat

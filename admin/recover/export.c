@@ -282,6 +282,39 @@ void export_close(struct exporter *e)
     free(e);
 }
 
+/* ---- checking one holder of coded data ---- */
+
+bool export_is_share(const struct exporter *e, const char *file)
+{
+    if (!is_same_file(file, "/dev/null") || e->all->n > 1 || e->path[0] || e->snapshot) return false;
+    return recover_columns_needed(&e->data) > 0;
+}
+
+int export_check_share(struct exporter *e)
+{
+    struct recover_data *d = &e->data;
+    struct at_risk damaged = {0};
+    const char *dir = d->target->dir;
+    const int failure = e->job->skip_damaged ? EXIT_PARTIAL : EXIT_FAILED;
+    notice("warning: %s has only a share of the data with parity, and cannot give those files back by itself. To check "
+           "the files, give at least %u directories to --from-survivor",
+           dir, recover_columns_needed(d));
+    int err = recover_check_share(d);
+    if (err) return fail(EXIT_FAILED, "cannot read %s: %s", dir, err_text(err));
+    if (d->absent) {
+        recover_lost(d, &damaged);
+        at_risk_print(stderr, &damaged);
+        at_risk_free(&damaged);
+        return fail(failure,
+                    "%s lacks %s of its share of these files. To repair that, start the node and run `quorumfs scrub`",
+                    dir, sized(d->absent).text);
+    }
+    if (!e->options.quiet) fprintf(stderr, "its share of %s is intact\n", sized(d->found).text);
+    if (!e->lacks_changes && !e->is_inconsistent && !d->target->config.rescue->lacks_meta) return EXIT_OK;
+    return fail(e->lacks_changes ? failure : EXIT_PARTIAL, "%s has the damage described above; keep the directory",
+                dir);
+}
+
 /* ---- writing ---- */
 
 static void found_unreadable(struct backup_check *check, struct slice path)
@@ -339,6 +372,7 @@ static void explain_damage(struct exporter *e)
             stderr,
             "%s is the directory of a witness, which has all names, but only the contents of tiny or recent files.\n",
             s->dir);
+    recover_explain_columns(&e->data);
     if (kv_offline_has_bands(s->state))
         fputs("Other members may have that data. Give every data directory that is left to --from-survivor, and every\n"
               "data disk to --store.\n",

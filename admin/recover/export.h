@@ -26,6 +26,10 @@ int export_open(const struct export_request *request, struct backup_job *job, st
 int export_write(struct exporter *e, int fd, bool compress);
 /* Reports the outcome of the job, and returns the command's exit code. */
 int export_conclude(struct exporter *e);
+/* Returns whether the command checks one directory of a cluster with parity. It then calls export_check_share(), which
+ * returns an exit code, instead of writing an archive. */
+bool export_is_share(const struct exporter *e, const char *file);
+int export_check_share(struct exporter *e);
 void export_close(struct exporter *e);
 
 #endif

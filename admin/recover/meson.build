@@ -2,11 +2,13 @@ recover_sources = files(
   'adopt.c',
   'export.c',
   'recover.c',
+  'recover_columns.c',
   'recover_data.c',
   'recover_host.c',
   'recover_point.c',
   'recover_reader.c',
   'recover_return.c',
+  'recover_sources.c',
   'recover_survivor.c',
   'restorable.c',
 )

@@ -107,6 +107,7 @@ static void show_lost_files(struct recover_data *d)
         printf("\n%s of file data that the log refers to is in none of these copies. Reading it will fail in:\n",
                sized(bytes).text);
         at_risk_print(stdout, &lost);
+        recover_explain_columns(d);
         printf("If another member's directory still exists, name it too%s.\n",
                kv_offline_has_bands(d->target->state) ? ", or give its id to --survivor" : "");
         show_restorable(d, &lost);
@@ -161,6 +162,7 @@ int recover_prepare(struct recover_data *d, bool newest)
 static int complete_data(struct recovery *r, struct recover_data *d)
 {
     const struct survivor *best = d->target;
+    for (uint32_t i = 0; i < r->members.n; i++) band_add(&d->members, r->members.m[i].id);
     if (recover_data(d, r->yes)) return EXIT_FAILED;
     if (d->found)
         printf("This copy lacked %s of file data, which %s copied from the other survivors.\n", sized(d->found).text,

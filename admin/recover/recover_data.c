@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "admin/recover/recover_sources.h"
 #include "kv/offline.h"
 
 #define RUN_BYTES     (1u * MIB)
@@ -11,32 +12,18 @@
 struct transfer {
     struct recover_data *r;
     struct survivors *all;
-    const struct recover_source *source; /* the one that is being salvaged */
     bool copy;
     uint64_t storing; /* bytes that are not durable yet */
-    int err, read_err;
-    bool reading;
-    bool writing; /* the target's stores are in use */
+    bool writing;     /* the target's stores are in use */
 };
 
-static bool has_failed(const struct transfer *t)
-{
-    return t->err || t->all->err || (t->r->cancelled && *t->r->cancelled);
-}
-
-static void was_read(struct log_read *read, int err)
-{
-    struct transfer *t = read->arg;
-    t->reading = false;
-    t->read_err = err;
-    survivors_wake(t->all);
-}
+/* ---- storing ---- */
 
 static void was_stored(struct log_store *store, int err)
 {
     struct transfer *t = store->arg;
     t->storing -= store->data->n;
-    if (err) t->err = err;
+    if (err) t->r->err = err;
     blob_unref(store->data);
     free(store);
     survivors_wake(t->all);
@@ -47,14 +34,12 @@ static void await_stores(struct transfer *t, uint64_t limit)
     while (t->storing > limit && !t->all->err) survivors_wait(t->all);
 }
 
-/* Takes the reference to `data`. */
-static void store_range(struct transfer *t, struct node_range range, struct blob *data)
+static void store_range(struct transfer *t, struct node_range range, const uint8_t *bytes)
 {
     t->r->found += range.n;
-    if (!t->copy) {
-        blob_unref(data);
-        return;
-    }
+    if (!t->copy) return;
+    struct blob *data = blob_new(range.n);
+    memcpy(data->p, bytes, range.n);
     struct log_store *store = xmalloc(sizeof *store);
     *store = (struct log_store){.index = range.index, .off = range.off, .data = data, .done = was_stored, .arg = t};
     if (!t->writing) log_inspect_stores(t->r->target->log, false);
@@ -62,39 +47,6 @@ static void store_range(struct transfer *t, struct node_range range, struct blob
     t->storing += range.n;
     log_store(t->r->target->log, store);
     await_stores(t, STORING_BYTES);
-}
-
-/* Shortens the range to a prefix that the log has entirely or not at all, and returns which. */
-static bool has_prefix(const struct log *log, struct node_range *range)
-{
-    bool here;
-    range->n = log_run(log, &(struct log_read){.index = range->index}, range->off, range->n, &here);
-    return here;
-}
-
-static bool source_has_prefix(const struct recover_source *source, struct node_range *range)
-{
-    return source->log && range->index <= source->last && has_prefix(source->log, range);
-}
-
-/* Shortens the range to a prefix that the log can read entirely or not at all. Returns its bytes, or NULL. */
-static struct blob *read_prefix(struct transfer *t, struct log *log, struct node_range *range)
-{
-    has_prefix(log, range);
-    while (!has_failed(t)) {
-        struct blob *data = blob_new(range->n);
-        struct log_read read = {
-            .index = range->index, .off = range->off, .n = range->n, .p = data->p, .done = was_read, .arg = t};
-        t->reading = true;
-        log_read(log, &read);
-        while (t->reading && !t->all->err) survivors_wait(t->all);
-        if (t->reading) break; /* The log still refers to the buffer. */
-        if (!t->read_err) return data;
-        blob_unref(data);
-        if (t->read_err != QE_CORRUPT || read.run == range->n) break;
-        range->n = read.run;
-    }
-    return NULL;
 }
 
 /* ---- the missing ranges, by their ends ---- */
@@ -109,7 +61,6 @@ static void add_missing(struct recover_data *r, struct node_range range)
 {
     uint8_t key[2 * ORDERED_MAX];
     if (range.n) omap_put(r->missing, key_of(key, range.index, range.off + range.n), slice_of(&range, sizeof range));
-    r->absent += range.n;
 }
 
 /* Finds the first missing range that overlaps the bytes from `off` to `end`. */
@@ -123,7 +74,84 @@ static bool find_missing(const struct recover_data *r, uint64_t index, uint32_t 
     return out->index == index && out->off < end;
 }
 
-/* ---- sources with a log ---- */
+/* ---- completing the target ---- */
+
+enum {
+    TAKE = 1,    /* The target gets what it lacks. */
+    REBUILD = 2, /* from other columns, where necessary */
+    NOTE = 4,    /* What cannot be found counts as missing. */
+    PRESUME = 8, /* that the survivors elsewhere have their shares; it excludes TAKE */
+};
+
+static bool find_prefix(struct transfer *t, struct node_range *range, unsigned flags)
+{
+    struct recover_data *r = t->r;
+    if (flags & PRESUME) return recover_obtain(r, recover_may_be_stored, range, NULL);
+    if (recover_read_own(r, range, NULL)) return true;
+    uint8_t *bytes = xmalloc(range->n);
+    const bool found =
+        flags & REBUILD ? recover_obtain(r, recover_read_stored, range, bytes) : recover_read_stored(r, range, bytes);
+    if (found && flags & TAKE) store_range(t, *range, bytes);
+    free(bytes);
+    return found;
+}
+
+/* Returns the bytes that were not found. */
+static uint32_t find_range(struct transfer *t, struct node_range range, unsigned flags)
+{
+    uint32_t absent = 0;
+    for (uint32_t end = range.off + range.n; range.off < end && !recover_has_failed(t->r); range.off += range.n) {
+        range.n = (uint32_t)min_u64(end - range.off, RUN_BYTES);
+        if (find_prefix(t, &range, flags)) continue;
+        absent += range.n;
+        if (flags & NOTE) add_missing(t->r, range);
+    }
+    return absent;
+}
+
+/* Takes the part that is not in `taken`. The stores of that may still be pending, and a dry run makes none. */
+static uint32_t take_rest(struct transfer *t, struct node_range range, struct node_range taken, unsigned flags)
+{
+    const uint32_t end = range.off + range.n, taken_end = taken.off + taken.n;
+    if (taken.off < range.off || taken_end > end) return find_range(t, range, flags | TAKE);
+    uint32_t absent = find_range(t, (struct node_range){range.index, range.off, taken.off - range.off}, flags | TAKE);
+    return absent + find_range(t, (struct node_range){range.index, taken_end, end - taken_end}, flags | TAKE);
+}
+
+static void gather_parity(struct transfer *t, struct node_range whole, struct node_range taken)
+{
+    for (struct stripe s = {whole, BAND_K_MIN}; s.k <= BAND_K_MAX && stripe_is_split(s); s.k++)
+        for (unsigned column = s.k; column < RAFT_PEERS_MAX; column++) take_rest(t, stripe_column(s, column), taken, 0);
+}
+
+/* While the code changes, the cluster relies on a keeper's old column, and derives the new one by itself. */
+static struct node_range share_of(const struct band *b, uint64_t id, struct node_range whole)
+{
+    if (band_has(&b->keepers, id))
+        return stripe_column((struct stripe){whole, b->kept_code.k}, band_column_in(&b->keepers, &b->kept_code, id));
+    if (!band_has(&b->holders, id)) return (struct node_range){0};
+    return stripe_column((struct stripe){whole, b->code.k}, band_column_in(&b->holders, &b->code, id));
+}
+
+/* The target gets its share. If the directories have enough columns but the members do not, it also gets the rest of
+ * the data. A later directory may complete what --copy-to cannot rebuild, so that takes every column that it finds. */
+static void complete_stripe(struct transfer *t, const struct band *b, struct node_range whole)
+{
+    struct recover_data *r = t->r;
+    const uint64_t id = survivor_id(r->target);
+    const struct node_range share = share_of(b, id, whole);
+    const bool is_stranded = !band_copies_among(b, &r->members) && !kv_offline_is_witness(r->target->state, id);
+    const uint32_t lacking = find_range(t, share, TAKE | REBUILD);
+    if (!r->gathers) {
+        const uint32_t lost = find_range(t, whole, NOTE | (r->elsewhere.n ? PRESUME : REBUILD));
+        const uint32_t smallest_column = stripe_column((struct stripe){whole, BAND_K_MAX}, BAND_K_MAX - 1).n;
+        if (is_stranded && lost < smallest_column) take_rest(t, whole, share, REBUILD);
+    } else if (lacking || (is_stranded && share.n)) {
+        const uint32_t absent = lacking + take_rest(t, whole, share, REBUILD);
+        if (absent) gather_parity(t, whole, share);
+        r->absent += absent;
+    }
+}
 
 /* The target's disk need not be large enough for the bands of other members, but a backup needs them. */
 static bool is_wanted(const struct survivor *target, uint64_t index)
@@ -133,105 +161,20 @@ static bool is_wanted(const struct survivor *target, uint64_t index)
     return !kv_offline_band(target->state, index, &band) || band_wanted_by(&band, survivor_id(target));
 }
 
-static struct blob *read_from_sources(struct transfer *t, struct node_range *range)
+static bool is_striped(const struct recover_data *r, uint64_t index, struct band *out)
 {
-    struct blob *copy = NULL;
-    for (const struct recover_source *s = t->r->sources; s < t->r->sources + t->r->nsources && !copy; s++)
-        if (s->log && range->index <= s->last) copy = read_prefix(t, s->log, range);
-    return copy;
+    return kv_offline_band(r->target->state, index, out) && out->striped;
 }
 
 static void complete_range(void *ctx, uint64_t index, uint32_t off, uint32_t len)
 {
     struct transfer *t = ctx;
-    struct recover_data *r = t->r;
-    struct node_range range;
-    if (!is_wanted(r->target, index)) return;
-    for (uint32_t end = off + len; off < end && !has_failed(t); off += range.n) {
-        range = (struct node_range){index, off, (uint32_t)min_u64(end - off, RUN_BYTES)};
-        struct blob *own = read_prefix(t, r->target->log, &range), *copy = own ? NULL : read_from_sources(t, &range);
-        if (copy) store_range(t, range, copy);
-        if (!own && !copy) add_missing(r, range);
-        blob_unref(own);
-    }
-}
-
-/* ---- sources without a log ---- */
-
-static bool is_shared(const struct recover_source *source, const struct log_salvaged *part)
-{
-    return (part->committed && part->index <= source->last) ||
-           kv_fork_includes(&source->terms, part->index, part->term);
-}
-
-struct salvaged {
-    struct node_range range;
-    struct disk *disk;
-    struct log_salvage_location location;
-};
-
-static struct blob *read_salvaged(const struct recover_data *r, struct node_range *range)
-{
-    uint8_t key[2 * ORDERED_MAX];
-    struct omap_iter it;
-    struct salvaged found;
-    if (!r->salvaged || !omap_seek(&it, r->salvaged, key_of(key, range->index, range->off + 1))) return NULL;
-    memcpy(&found, omap_iter_value(&it).p, sizeof found);
-    if (found.range.index != range->index || found.range.off > range->off) return NULL;
-    found.location.pos += range->off - found.range.off;
-    range->n = (uint32_t)min_u64(range->n, found.range.off + found.range.n - range->off);
-    struct blob *data = blob_new(range->n);
-    if (log_salvage_read(found.disk, found.location, range->n, data->p) == 0) return data;
-    blob_unref(data);
-    return NULL;
-}
-
-static int take_record(void *transfer, const struct log_salvaged *part)
-{
-    struct transfer *t = transfer;
-    struct node_range gap;
-    uint8_t key[2 * ORDERED_MAX];
-    uint64_t index = part->index;
-    uint32_t off = part->off, end = off + (uint32_t)part->bytes.n;
-    const bool shared = is_shared(t->source, part);
-    while (shared && !has_failed(t) && find_missing(t->r, index, off, end, &gap)) {
-        uint32_t from = (uint32_t)max_u64(off, gap.off), to = (uint32_t)min_u64(end, gap.off + gap.n);
-        struct blob *data = blob_new(to - from);
-        memcpy(data->p, part->bytes.p + (from - off), data->n);
-        omap_del(t->r->missing, key_of(key, index, gap.off + gap.n));
-        t->r->absent -= gap.n;
-        add_missing(t->r, (struct node_range){index, gap.off, from - gap.off});
-        add_missing(t->r, (struct node_range){index, to, gap.off + gap.n - to});
-        struct salvaged found = {{index, from, to - from}, t->source->disk, part->location};
-        found.location.pos += from - off;
-        if (!t->copy) omap_put(t->r->salvaged, key_of(key, index, to), slice_of(&found, sizeof found));
-        store_range(t, found.range, data);
-    }
-    return t->err ? t->err : t->all->err;
-}
-
-static void salvage_sources(struct transfer *t)
-{
-    const struct recover_data *r = t->r;
-    for (t->source = r->sources; t->source < r->sources + r->nsources && r->absent && !has_failed(t); t->source++)
-        if (!t->source->log) t->err = log_salvage(t->source->disk, take_record, t);
-}
-
-/* After a fork, the same address has different data in the two clusters. */
-int recover_add_source(struct recover_data *r, const struct survivor *s)
-{
-    struct kv_fork fork = r->target->fork;
-    uint64_t cluster = s->log ? s->rec.cluster_id : 0;
-    int err = s->log ? 0 : log_salvage_cluster(s->disk, &cluster);
-    if (!cluster) return err ? err : -ENOENT;
-    if (cluster != r->target->rec.cluster_id && !kv_offline_fork(r->target->state, cluster, &fork)) return -EXDEV;
-    if (s->log)
-        r->sources[r->nsources++] = (struct recover_source){.log = s->log, .last = survivor_last_shared(s, &fork)};
-    if (s->log && !s->rec.damaged) return 0; /* A damaged log ends at the damage. */
-    struct recover_source *search = &r->sources[r->nsources++];
-    *search = (struct recover_source){.disk = s->disk, .last = fork.committed, .terms = fork};
-    search->terms.committed = 0;
-    return 0;
+    struct band band;
+    const struct node_range range = {index, off, len};
+    if (!t->all->export && is_striped(t->r, index, &band))
+        complete_stripe(t, &band, range);
+    else if (is_wanted(t->r->target, index))
+        t->r->absent += find_range(t, range, TAKE | REBUILD | NOTE);
 }
 
 void recover_data_free(struct recover_data *r)
@@ -246,21 +189,19 @@ int recover_data(struct recover_data *r, bool copy)
     struct transfer t = {.r = r, .all = r->target->all, .copy = copy};
     r->found = r->absent = 0;
     r->missing = omap_new();
-    r->salvaged = omap_new();
     kv_offline_ranges(r->target->state, complete_range, &t);
-    salvage_sources(&t);
     await_stores(&t, 0);
     log_inspect_stores(r->target->log, true);
-    if (!has_failed(&t)) return EXIT_OK;
+    if (!recover_has_failed(r)) return EXIT_OK;
     recover_data_free(r);
-    if (t.err == -ENOSPC && r->target->config.stores.n)
+    if (r->err == -ENOSPC && r->target->config.stores.n)
         fail(EXIT_FAILED,
              "the stores of %s are full or unavailable. Mount them, or start the node once with a further "
              "--store",
              r->target->dir);
     return fail(EXIT_FAILED,
                 "%s: cannot complete its file data: %s. No copy has lost anything; correct this and repeat the command",
-                r->target->dir, err_text(t.err ? t.err : t.all->err));
+                r->target->dir, err_text(r->err ? r->err : t.all->err));
 }
 
 void recover_retained_data(struct recover_data *r, bool shared)
@@ -271,19 +212,33 @@ void recover_retained_data(struct recover_data *r, bool shared)
     (shared ? kv_offline_ranges : kv_offline_retained)(r->target->state, complete_range, &t);
 }
 
-bool recover_read(struct recover_data *r, struct node_range range, uint8_t *to)
+/* ---- checking one directory ---- */
+
+/* Damaged parity is noted at the same offset of its range, which names the right files. */
+static void check_range(void *ctx, uint64_t index, uint32_t off, uint32_t len)
 {
-    struct transfer t = {.r = r, .all = r->target->all};
-    for (uint32_t end = range.off + range.n; range.off < end; range.off += range.n, to += range.n) {
-        range.n = end - range.off;
-        struct blob *data = read_prefix(&t, r->target->log, &range);
-        if (!data) data = read_from_sources(&t, &range);
-        if (!data) data = read_salvaged(r, &range);
-        if (!data) return false;
-        memcpy(to, data->p, range.n);
-        blob_unref(data);
+    struct recover_data *r = ctx;
+    struct band band;
+    struct node_range range = {index, off, len};
+    if (kv_offline_band(r->target->state, index, &band) && band.keepers.n) {
+        if (!band_has(&band.keepers, survivor_id(r->target))) return;
+        range = share_of(&band, survivor_id(r->target), range);
     }
-    return true;
+    for (uint32_t end = range.off + range.n; range.off < end && !recover_has_failed(r); range.off += range.n) {
+        range.n = (uint32_t)min_u64(end - range.off, RUN_BYTES);
+        const bool is_intact = recover_read_own(r, &range, NULL);
+        *(is_intact ? &r->found : &r->absent) += range.n;
+        if (!is_intact) add_missing(r, (struct node_range){index, range.off - log_plane_of(range.off), range.n});
+    }
+}
+
+int recover_check_share(struct recover_data *r)
+{
+    check(!r->missing);
+    r->found = r->absent = 0;
+    r->missing = omap_new();
+    kv_offline_ranges(r->target->state, check_range, r);
+    return r->target->all->err;
 }
 
 /* ---- what is lost ---- */
@@ -293,10 +248,7 @@ static bool may_be_elsewhere(const struct recover_data *r, uint64_t index)
     struct band band;
     if (!r->elsewhere.n) return false;
     if (!kv_offline_band(r->target->state, index, &band) || !band.keepers.n) return true;
-    struct band_members copies = band_copies(&band);
-    for (uint32_t i = 0; i < copies.n; i++)
-        if (band_has(&r->elsewhere, copies.ids[i])) return true;
-    return false;
+    return band_copies_among(&band, &r->elsewhere) > 0;
 }
 
 static uint32_t count_missing(const struct recover_data *r, struct fs_loc loc, uint32_t len)
@@ -308,17 +260,16 @@ static uint32_t count_missing(const struct recover_data *r, struct fs_loc loc, u
     return (uint32_t)bytes;
 }
 
-static uint32_t count_absent(void *ctx, struct node_range whole)
+static uint32_t count_absent(void *ctx, const struct kv_offline *state, struct node_range range)
 {
-    const struct recover_data *r = ctx;
+    struct recover_data *r = ctx;
     uint32_t absent = 0;
-    for (uint32_t done = 0; done < whole.n;) {
-        struct node_range range = {whole.index, whole.off + done, whole.n - done};
-        bool here = has_prefix(r->target->log, &range);
-        for (unsigned i = 0; i < r->nsources && !here; i++) here = source_has_prefix(&r->sources[i], &range);
-        if (!here) absent += range.n;
-        done += range.n;
+    r->trial_state = state;
+    for (uint32_t end = range.off + range.n; range.off < end; range.off += range.n) {
+        range.n = end - range.off;
+        if (!recover_obtain(r, recover_is_stored, &range, NULL)) absent += range.n;
     }
+    r->trial_state = NULL;
     return absent;
 }
 
@@ -326,8 +277,9 @@ static uint32_t count_lost(void *ctx, struct fs_loc loc, uint32_t len)
 {
     const struct recover_data *r = ctx;
     if (may_be_elsewhere(r, loc.index)) return 0;
-    if (is_wanted(r->target, loc.index)) return count_missing(r, loc, len);
-    return count_absent(ctx, (struct node_range){loc.index, loc.off, len});
+    if (is_wanted(r->target, loc.index) || is_striped(r, loc.index, &(struct band){0}))
+        return count_missing(r, loc, len);
+    return count_absent(ctx, r->target->state, (struct node_range){loc.index, loc.off, len});
 }
 
 static int apply_to_target(void *ctx, struct kv_offline *state, uint64_t index)
@@ -340,6 +292,25 @@ uint64_t recover_complete_index(struct recover_data *r)
     const struct recover_log log = {r->target->log, survivor_id(r->target), r, apply_to_target, count_absent};
     uint64_t index;
     return recover_point(&log, &index) ? r->target->last : index;
+}
+
+unsigned recover_columns_needed(const struct recover_data *r)
+{
+    struct band b;
+    unsigned most = 0;
+    for (uint64_t index = 0; kv_offline_band_from(r->target->state, index, &b); index = b.last + 1)
+        most = (unsigned)max_u64(most, b.kept_code.k ? b.kept_code.k : b.excused.n ? b.former_k : 0);
+    return most;
+}
+
+void recover_explain_columns(const struct recover_data *r)
+{
+    const unsigned needed = recover_columns_needed(r);
+    if (needed)
+        fprintf(survivors_output(r->target->all),
+                "Data with parity needs the directories of %u of its holders, or more where they are damaged. Keep "
+                "every one.\n",
+                needed);
 }
 
 struct loss {

@@ -17,11 +17,15 @@ struct recover_data {
     struct survivor *target; /* after survivor_replay() */
     struct recover_source sources[2 * RAFT_PEERS_MAX];
     unsigned nsources;
-    struct band_members elsewhere; /* survivors whose directories are not here */
-    uint64_t found, absent;        /* the result of recover_data(): bytes that a source has, and that none has */
-    struct omap *missing;          /* the absent ranges */
-    struct omap *salvaged;         /* the ranges that a search has found, with their locations */
-    const int *cancelled;          /* Unless it is NULL, a value other than 0 ends all reading. */
+    struct band_members elsewhere;        /* survivors whose directories are not here */
+    struct band_members members;          /* of the cluster in which the target will run */
+    bool gathers;                         /* for --copy-to, whose sources do not join that cluster */
+    uint64_t found, absent;               /* the result of recover_data(): bytes that a source has, and that none has */
+    struct omap *missing;                 /* the absent ranges */
+    struct omap *salvaged;                /* the records of the directories without a log, once they are needed */
+    const int *cancelled;                 /* Unless it is NULL, a value other than 0 ends all reading. */
+    const struct kv_offline *trial_state; /* replaces the target's while the recovery point is chosen */
+    int err;
 };
 
 /* Lets the target take data from the survivor. Returns 0, -ENOENT if that has none, -EXDEV if it is neither of the
@@ -33,12 +37,18 @@ int recover_data(struct recover_data *r, bool copy);
 /* The same for the data that only snapshots refer to, unless recover_data() has run. It copies nothing.
  * `shared` adds the data of the present tree. */
 void recover_retained_data(struct recover_data *r, bool shared);
-/* Reads a range from any of the directories. Those without a log count only after recover_data(). */
+/* Reads a range from any of the directories. It rebuilds coded data where necessary. */
 bool recover_read(struct recover_data *r, struct node_range range, uint8_t *to);
 /* Returns the newest entry of the target whose state the directories can complete. */
 uint64_t recover_complete_index(struct recover_data *r);
 /* Lists what has data on no survivor. Returns the bytes of that data. */
 uint64_t recover_lost(struct recover_data *r, struct at_risk *out);
-void recover_data_free(struct recover_data *r); /* after a successful recover_data() */
+/* Reads only what the target is a keeper of, including its parity. It sets `found` to the intact bytes, and the others
+ * count as absent and lost. Returns 0 or an error. */
+int recover_check_share(struct recover_data *r);
+/* Returns the largest K on which some band depends, or 0. */
+unsigned recover_columns_needed(const struct recover_data *r);
+void recover_explain_columns(const struct recover_data *r); /* after a list of lost data */
+void recover_data_free(struct recover_data *r);             /* after a successful recover_data() */
 
 #endif

@@ -28,12 +28,12 @@ int recover_replay(const struct recover_log *r, uint64_t last, struct kv_offline
 static void count_in_entry(void *ctx, uint32_t off, uint32_t len)
 {
     struct shortfall *s = ctx;
-    s->bytes += s->r->absent(s->r->arg, (struct node_range){s->first, off, len});
+    s->bytes += s->r->absent(s->r->arg, s->state, (struct node_range){s->first, off, len});
 }
 
 static bool lacks_data_of(const struct recover_log *r, struct kv_offline *state, uint64_t index)
 {
-    struct shortfall s = {.r = r, .first = index};
+    struct shortfall s = {.r = r, .state = state, .first = index};
     kv_offline_entry_ranges(state, index, count_in_entry, &s);
     return s.bytes > 0;
 }
@@ -43,8 +43,11 @@ static void count_in_state(void *ctx, uint64_t index, uint32_t off, uint32_t len
     struct shortfall *s = ctx;
     struct band band;
     if (index > s->last || log_has(s->r->log, index, off, len)) return;
-    s->bytes += s->r->absent(s->r->arg, (struct node_range){index, off, len});
-    s->assigned_elsewhere |= kv_offline_band(s->state, index, &band) && !band_wanted_by(&band, s->r->node_id);
+    const uint32_t absent = s->r->absent(s->r->arg, s->state, (struct node_range){index, off, len});
+    s->bytes += absent;
+    if (!kv_offline_band(s->state, index, &band)) return;
+    /* The members with the other columns could not rejoin an earlier state. */
+    s->assigned_elsewhere |= !band_wanted_by(&band, s->r->node_id) || (band.kept_code.k && absent);
 }
 
 static struct shortfall shortfall_of(const struct recover_log *r, struct kv_offline *state, uint64_t last)

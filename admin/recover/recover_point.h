@@ -18,8 +18,8 @@ struct recover_log {
     void *arg;
     /* Applies an entry with kv_offline_apply_cached(), after fetching it if necessary. */
     int (*apply)(void *arg, struct kv_offline *state, uint64_t index);
-    /* Returns how many bytes of the range none of the given directories has. */
-    uint32_t (*absent)(void *arg, struct node_range range);
+    /* Returns how many bytes of a live range the given directories neither have nor can rebuild. */
+    uint32_t (*absent)(void *arg, const struct kv_offline *state, struct node_range range);
 };
 
 /* Builds the state after the entry `last`. The caller frees *out, also after an error. */

@@ -121,16 +121,19 @@ static int add_source(struct recover_data *d, const struct survivor *s)
         return fail(EXIT_FAILED, "%s: %s", s->dir,
                     err != -ENOENT ? err_text(err)
                                    : "it is not a node's data directory or store, or it has no file data");
+    if (s->rec.cluster_id != d->target->rec.cluster_id && survivor_id(s) != survivor_id(d->target))
+        band_remove(&d->members, survivor_id(s)); /* It may have been named as a survivor, and be unable to rejoin. */
     if (!s->log) printf("%s: all its segments are searched for file data\n", s->dir);
     return EXIT_OK;
 }
 
 int recover_copy_to_first(struct survivors *all, bool yes)
 {
-    struct recover_data d = {.target = all->v};
+    struct recover_data d = {.target = all->v, .gathers = true};
     const char *dir = d.target->dir;
     if (!survivor_is_usable(d.target))
         return fail(EXIT_FAILED, "--copy-to needs the directory of a working member, which %s is not", dir);
+    for (uint32_t i = 0; i < d.target->members.n; i++) band_add(&d.members, d.target->members.m[i].id);
     int code = survivor_replay(d.target, d.target->sure);
     for (const struct survivor *s = all->v + 1; s < all->v + all->n && !code; s++) code = add_source(&d, s);
     if (!code) code = recover_data(&d, yes);
@@ -141,6 +144,7 @@ int recover_copy_to_first(struct survivors *all, bool yes)
     else
         printf("%s lacks nothing that the other directories have.\n", dir);
     if (d.absent) printf("It also lacks %s that they do not have.\n", sized(d.absent).text);
+    if (d.absent) recover_explain_columns(&d);
     if (kv_offline_has_bands(d.target->state))
         printf(
             "Only the data that is assigned to this member was compared. If `quorumfs scrub` still finds lost data,\n"

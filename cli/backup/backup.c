@@ -298,8 +298,12 @@ static int write_archive(struct command *c)
     struct exporter *exporter = NULL;
     int code = confirm_replacement(c->file);
     if (!code) code = c->export.ndirs ? open_survivors(c, &exporter) : connect_and_locate(c, false);
-    if (code && exporter) export_close(exporter);
-    if (code) return code;
+    const bool is_share = !code && exporter && export_is_share(exporter, c->file);
+    if (is_share) code = export_check_share(exporter);
+    if (code || is_share) {
+        if (exporter) export_close(exporter);
+        return code;
+    }
     if (!exporter) warn_if_in_cluster(c);
     signal(SIGXFSZ, SIG_IGN);
     int err = backup_file_open(&file, c->file);

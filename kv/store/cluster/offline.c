@@ -77,9 +77,14 @@ void kv_offline_entry_ranges(const struct kv_offline *state, uint64_t index,
 
 bool kv_offline_has_bands(const struct kv_offline *state) { return kv__bands_count(state->store) > 0; }
 
+bool kv_offline_band_from(const struct kv_offline *state, uint64_t index, struct band *out)
+{
+    return kv__band_from(state->store->map, index, out);
+}
+
 bool kv_offline_band(const struct kv_offline *state, uint64_t index, struct band *out)
 {
-    return kv__band_from(state->store->map, index, out) && out->first <= index;
+    return kv_offline_band_from(state, index, out) && out->first <= index;
 }
 
 bool kv_offline_fork(const struct kv_offline *state, uint64_t cluster, struct kv_fork *out)

@@ -2,6 +2,8 @@ test('backup-headers', executable('test_backup_headers', 'test_backup_headers.c'
   suite: 'unit')
 test('backup-demand', executable('test_backup_demand', 'test_backup_demand.c', dependencies: [backup_dep, cmocka]),
   suite: 'unit')
+test('recover-columns', executable('test_recover_columns', 'test_recover_columns.c', dependencies: [recover_dep, cmocka]),
+  suite: 'unit')
 
 # The test runs the jobs on the virtual clock and network of tests/unit/kv, and stops them at chosen requests.
 backup_wrapped = []
