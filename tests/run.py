@@ -42,7 +42,7 @@ def make_parser():
     tiers.add_argument("--tsan", action="store_true",
                        help="run the cases of reads and writes, or the named real cases, under ThreadSanitizer")
     tiers.add_argument("--old-kernel", action="store_true",
-                       help="run the sharing and NFS cases, or the named real cases, on Debian's kernel under QEMU")
+                       help="run the cases that depend on the kernel, or the named real cases, in QEMU's guests")
     tiers.add_argument("--systemd", action="store_true",
                        help="test the Debian package in booted containers: all or the named parts of tests/systemd/run")
     tiers.add_argument("--portable", action="store_true",
@@ -51,6 +51,9 @@ def make_parser():
                        help="run the provisioner with a real API server, kubelet and pods, in private namespaces")
     tiers.add_argument("--arm64", action="store_true",
                        help="cross-build, run the fast unit tests under QEMU, and compare seeds with the native build")
+    parser.add_argument("--guest", metavar="NAME", action="append",
+                        help=f"with --old-kernel, boot only this one of {', '.join(platforms.GUESTS)}, or the kernel "
+                             "that is unpacked in this directory")
     parser.add_argument("--distro", metavar="NAME",
                         help="run the quickstart and the tests of the last commit in a fresh root of Debian 12, 13 or "
                              "unstable")
@@ -89,6 +92,8 @@ def check_platform(parser, args):
         parser.error("--arm64 can be combined only with names, --build-dir and --jobs")
     if args.kubernetes and (selects or args.names or args.distro):
         parser.error("--kubernetes can be combined only with --build-dir and --jobs")
+    if args.guest and not args.old_kernel:
+        parser.error("--guest needs --old-kernel")
     if args.old_kernel and args.list:
         parser.error("--list cannot be combined with --old-kernel; use --list sharing-")
     if args.systemd and (args.list or args.real or args.build_dir):

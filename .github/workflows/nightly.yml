@@ -19,6 +19,12 @@ jobs:
             command: scripts/test --full
           - name: New seeds
             command: scripts/setup --basic-tests && scripts/build && scripts/seeds
+          - name: Linux 6.1
+            command: scripts/test --old-kernel --guest 6.1
+          - name: Linux 6.12
+            command: scripts/test --old-kernel --guest 6.12
+          - name: arm64 with 16 KiB pages
+            command: scripts/test --old-kernel --guest arm64-16k
     runs-on: ubuntu-latest
     timeout-minutes: 150
     container:

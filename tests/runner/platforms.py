@@ -10,6 +10,8 @@ from .execute import Test
 from .schedule import run_queue
 
 SUITES = {"12": "bookworm", "13": "trixie", "sid": "unstable"}
+ARM64_GUEST = "arm64-16k"
+GUESTS = "6.1", "6.12", ARM64_GUEST
 SYSROOT = os.path.join(TOP, "build-arm64-sysroot")
 QEMU = ["qemu-aarch64", "-cpu", "cortex-a72", "-L", os.path.join(SYSROOT, "root")]
 # Seeds from 100000 on draw further features.
@@ -35,12 +37,25 @@ def suite_of(name):
     return name if name in SUITES.values() else SUITES.get(name)
 
 
+def cross_build() -> Build:
+    run_quietly([script("platform", "arm64-sysroot"), SYSROOT])
+    return Build("build-arm64", "--cross-file", os.path.join(SYSROOT, "cross.ini"), "-Ddebug=false", "-Dwerror=true")
+
+
 def run_on_old_kernel(args):
+    require_root("--old-kernel")
     if not args.build_dir:
         install_packages("--tests", "--old-kernel")
-    build = Build(args.build_dir) if args.build_dir else Build(*OPTIMIZED)
-    build.make(["quorumfs"], args.jobs)
-    return subprocess.call([script("old-kernel", "run"), os.path.join(build.path, "quorumfs"), *args.names])
+    native = (args.build_dir,) if args.build_dir else OPTIMIZED
+    failed = []
+    for guest in args.guest or GUESTS:
+        build = cross_build() if guest == ARM64_GUEST else Build(*native)
+        build.make(["quorumfs"], args.jobs)
+        if subprocess.call([script("old-kernel", "run"), guest, os.path.join(build.path, "quorumfs"), *args.names]):
+            failed.append(guest)
+    if failed:
+        print(f"test: failed on {', '.join(failed)}")
+    return 1 if failed else 0
 
 
 def run_under_systemd(parts):
@@ -109,9 +124,8 @@ def seed_comparisons(native, cross, selection):
 
 def run_on_arm64(args, selection, results):
     require_root("--arm64")
-    run_quietly([script("platform", "arm64-sysroot"), SYSROOT])
     native = Build(args.build_dir) if args.build_dir else Build(*QUICKSTART)
-    cross = Build("build-arm64", "--cross-file", os.path.join(SYSROOT, "cross.ini"), "-Ddebug=false", "-Dwerror=true")
+    cross = cross_build()
     tests = [*emulated_programs(cross, selection, results), *seed_comparisons(native, cross, selection)]
     selection.require_matches()
     native.make(["quorumfs"], args.jobs)
