@@ -4,7 +4,7 @@
 #include <fcntl.h>
 #include <stdlib.h>
 
-#include "mount/proc_status.h"
+#include "mount/caller/thread.h"
 #include "mount/state.h"
 #include "util/file.h"
 
@@ -29,9 +29,8 @@ static bool nfs_server_runs(void)
 /* A mount in a PID namespace cannot see kernel threads, so any invisible caller may be one. */
 static bool may_be_nfs_thread(pid_t id)
 {
-    struct proc_status status;
-    if (!proc_status(id, &status)) return nfs_server_runs();
-    return mount__export_is_server(&status);
+    bool is_server;
+    return thread__find_nfs_server(id, &is_server) ? is_server : nfs_server_runs();
 }
 
 static void warn_of_delegations(struct mount *m)

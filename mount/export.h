@@ -5,11 +5,9 @@
 #ifndef QFS_MOUNT_EXPORT_H
 #define QFS_MOUNT_EXPORT_H
 
-#include "mount/proc_status.h"
 #include "mount/request.h"
 
 #define EXPORT_THREADS 128U
-#define KTHREADD_PID   2 /* the parent of all kernel threads */
 
 struct export_thread {
     pid_t id;
@@ -26,11 +24,6 @@ struct mount_export {
     unsigned reconnections;
     bool warned;
 };
-
-static inline bool mount__export_is_server(const struct proc_status *thread)
-{
-    return thread->parent == KTHREADD_PID && strcmp(thread->name, "nfsd") == 0;
-}
 
 /* Returns whether the request may come from the NFS server. If so, it also warns once if delegations are enabled. */
 bool mount__export_from_nfs(const struct request *r);

@@ -6,6 +6,7 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
@@ -13,6 +14,7 @@
 #include "mount/caller/proc.h"
 
 enum { SCHEDSTAT_MAX = 80, STACK_TEXT_MAX = 1024, DECIMAL = 10 };
+enum { KTHREADD_PID = 2 }; /* the parent of all kernel threads */
 
 /* ---- what it is doing ---- */
 
@@ -95,6 +97,14 @@ bool thread__find_above(pid_t thread, pid_t *out)
     return true;
 }
 
+bool thread__find_nfs_server(pid_t thread, bool *out)
+{
+    struct proc_status status;
+    const bool is_seen = proc_status(thread, &status);
+    *out = is_seen && status.parent == KTHREADD_PID && strcmp(status.name, "nfsd") == 0;
+    return is_seen;
+}
+
 bool thread__belongs_to(pid_t thread, pid_t process)
 {
     char path[PROC_PATH_BYTES];
@@ -125,5 +135,30 @@ bool thread__with_descriptor(pid_t thread, dev_t device, uint64_t ino, descripto
     for (const struct dirent *entry; !used && (entry = readdir(descriptors));)
         used = refers_to(dir, entry->d_name, device, ino) && use(dir, entry->d_name, arg);
     closedir(descriptors);
+    return used;
+}
+
+struct copying {
+    int pidfd;
+    bool (*use)(int fd);
+};
+
+static bool use_copy(int dir, const char *name, void *copying)
+{
+    const struct copying *c = copying;
+    int fd = (int)syscall(SYS_pidfd_getfd, c->pidfd, (int)strtol(name, NULL, DECIMAL), 0);
+    if (fd < 0) return false;
+    bool used = c->use(fd);
+    close(fd);
+    return used;
+}
+
+bool thread__with_copy(pid_t thread, dev_t device, uint64_t ino, bool (*use)(int fd))
+{
+    const pid_t process = thread ? thread__process(thread) : 0;
+    struct copying copying = {process ? (int)syscall(SYS_pidfd_open, process, 0) : -1, use};
+    if (copying.pidfd < 0) return false;
+    bool used = thread__with_descriptor(process, device, ino, use_copy, &copying);
+    close(copying.pidfd);
     return used;
 }

@@ -36,6 +36,8 @@ pid_t thread__session(pid_t thread);
 bool thread__find_above(pid_t thread, pid_t *out);
 /* Returns its process and stores its name, or returns 0. */
 pid_t thread__describe(pid_t thread, char name[PROC_NAME_MAX]);
+/* Stores whether it is a thread of the kernel's NFS server. Returns false for an unseen thread. */
+bool thread__find_nfs_server(pid_t thread, bool *out);
 bool thread__belongs_to(pid_t thread, pid_t process);
 /* Unlike the functions above, these two need no /proc. */
 bool thread__has_ended(pid_t thread);
@@ -47,5 +49,7 @@ bool thread__runs_in(pid_t thread, pid_t process);
  * only a notifier thread may call it. */
 typedef bool descriptor_fn(int dir, const char *name, void *arg);
 bool thread__with_descriptor(pid_t thread, dev_t device, uint64_t ino, descriptor_fn *use, void *arg);
+/* The same with copies of those descriptors, which are closed afterwards. It needs the right to trace the thread. */
+bool thread__with_copy(pid_t thread, dev_t device, uint64_t ino, bool (*use)(int fd));
 
 #endif

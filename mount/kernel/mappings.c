@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "kv/lock_use.h"
-#include "mount/proc_status.h"
+#include "mount/caller/thread.h"
 
 #define ORIGINALS_SHARE     8U /* of the cache */
 #define ORIGINALS_BYTES_MIN ((uint64_t)4 * MIB)
@@ -80,10 +80,10 @@ static void add_user(struct mapping *f, pid_t thread)
 
 static pid_t process_of(struct mapping_user *user)
 {
-    struct proc_status status;
+    bool is_server;
     if (user->process || !user->thread) return user->process;
-    if (!proc_status(user->thread, &status)) return user->process = user->thread;
-    return user->process = mount__export_is_server(&status) ? NFS_SERVER : status.process;
+    if (!thread__find_nfs_server(user->thread, &is_server)) return user->process = user->thread;
+    return user->process = is_server ? NFS_SERVER : thread__process(user->thread);
 }
 
 /* Callers outside the mount's PID namespace all count as one process. The NFS server uses pages, but maps none. */

@@ -3,8 +3,6 @@
 
 #include <poll.h>
 #include <stdlib.h>
-#include <sys/syscall.h>
-#include <unistd.h>
 
 #include "kv/lock_use.h"
 #include "mount/caller/thread.h"
@@ -56,25 +54,13 @@ static void wake(struct mount *m) { clock_arm(m->clock, &sweeps_of(m)->timer, 0)
 /* ---- batches. A drop writes each dirty page by itself and waits for it, whereas a close(2) writes large runs in
  * parallel. The mount therefore first closes a copy of a program's descriptor, if it is allowed to take one. ---- */
 
-static bool close_copy(int dir, const char *name, void *process)
-{
-    int fd = (int)syscall(SYS_pidfd_getfd, *(const int *)process, (int)strtol(name, NULL, 0), 0);
-    if (fd >= 0) close(fd);
-    return true;
-}
+static bool take_first(int fd) { return true; }
 
 static int run_batch(const void *batch)
 {
     const struct batch *b = batch;
-    struct proc_status user;
-    bool found = false;
-    for (unsigned i = 0; i < MAPPING_USERS && !found; i++) {
-        int process =
-            b->users[i] && proc_status(b->users[i], &user) ? (int)syscall(SYS_pidfd_open, user.process, 0) : -1;
-        if (process < 0) continue;
-        found = thread__with_descriptor(user.process, b->device, b->ino, close_copy, &process);
-        close(process);
-    }
+    for (unsigned i = 0; i < MAPPING_USERS; i++)
+        if (thread__with_copy(b->users[i], b->device, b->ino, take_first)) break;
     return 0;
 }
 

@@ -20,7 +20,7 @@ ALLOWED = set("""memcpy memmove memset memcmp memchr memrchr memmem strlen strcm
     strcspn strstr strtoull __isoc23_strtoull strtoul __popcountdi2
     gf_gen_cauchy1_matrix gf_invert_matrix ec_init_tables ec_encode_data""".split())
 ONLY_IN_CHECK = {"fprintf", "__fprintf_chk", "fputs", "fflush", "stderr", "fwrite", "abort"}
-EXAMINES_PROCESS = r'"/proc("|/%)|caller/proc\.h|\.state [=!]= \''
+EXAMINES_PROCESS = r'"/proc("|/%)|caller/proc\.h|proc_status\((?!pid_t)|pidfd_getfd|\.state [=!]= \''
 
 slips = []
 
