@@ -59,7 +59,9 @@ void kv_locks_track_all(struct kv_locks *locks);
 
 /* Gives a new lock client one lock for which its predecessor's config.track() has returned `token`. */
 void kv_locks_restore(struct kv_locks *locks, const struct kv_held_lock *held, uint64_t token);
-/* Calls kv_client_succeed() with a barrier that replaces the session's locks with the restored ones. */
-void kv_locks_reclaim(struct kv_locks *locks);
+/* Calls kv_client_succeed() with a barrier that replaces the session's locks with the restored ones. With
+ * `defers`, the barrier only checks them, and they are replaced by a call that passes through config.send(). Until
+ * then, other mounts get no lock that the session had. Below format level 0.11.0, `defers` has no effect. */
+void kv_locks_reclaim(struct kv_locks *locks, bool defers);
 
 #endif

@@ -7,6 +7,8 @@
 
 /* Returns what kv_locks_session_lost() would return now. */
 bool kv_locks_are_held(const struct kv_locks *locks);
+/* Returns whether the cluster still keeps the locks and delegations of a crashed predecessor. */
+bool kv_locks_are_reclaiming(const struct kv_locks *locks);
 /* Returns whether programs on this mount lock the file, or have done so recently. */
 bool kv_locks_in_use(const struct kv_locks *locks, uint64_t ino);
 /* Returns the strongest lock that a program has released or weakened, and that other mounts can take once the cluster

@@ -20,6 +20,7 @@ struct kv_locks *kv_locks_new(const struct kv_locks_config *config)
 void kv_locks_free(struct kv_locks *locks)
 {
     if (!locks) return;
+    kv__lock_reclaim_stop(locks);
     kv__lock_poll_stop(locks);
     list_for_each_safe(l, next, &locks->files) kv__lock_file_free(file_of(l));
     omap_free(locks->index);
@@ -136,6 +137,7 @@ static void restart(struct lock_file *file)
 bool kv_locks_session_lost(struct kv_locks *locks)
 {
     bool lost = false;
+    kv__lock_reclaim_stop(locks);
     kv__lock_poll_stop(locks);
     list_for_each(l, &locks->files) lost |= report_losses(file_of(l));
     list_for_each_safe(l, next, &locks->files)

@@ -102,6 +102,13 @@ struct kv_locks {
         uint64_t sent_at;
         struct timer idle;
     } promise;
+    /* Until the second step of reclaim.h has been applied, the store has the records of the crashed process. */
+    struct {
+        bool pending, active;
+        struct kv_call call;
+        struct buf claims;
+        struct timer retry;
+    } reclaim;
 };
 
 static inline uint64_t kv__locks_now(const struct kv_locks *locks) { return clock_now(locks->config.clock); }
@@ -162,6 +169,7 @@ void kv__lock_held_learn(struct lock_file *file);
 /* Updates the copy after the locks or the requests of the holder, which may be NULL, have changed. */
 void kv__lock_held_publish(struct lock_file *file, struct lock_holder *holder);
 void kv__lock_held_free(struct lock_file *file, struct lock_holder *holder);
+void kv__lock_reclaim_stop(struct kv_locks *locks);
 
 /* file.c */
 struct lock_file *kv__lock_file_find(const struct kv_locks *locks, uint64_t ino);
@@ -180,6 +188,8 @@ void kv__lock_poll_start(struct kv_locks *locks);
 /* Call it after a delegation, and then start the poll again. The leader holds back notices that equal the last ones, as
  * a second recall of the same file would. */
 void kv__lock_poll_forget(struct kv_locks *locks);
+/* Discards the notices that may be on their way. */
+void kv__lock_poll_restart(struct kv_locks *locks);
 /* Cancels the poll and ends the lease. */
 void kv__lock_poll_stop(struct kv_locks *locks);
 

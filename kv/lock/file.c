@@ -233,6 +233,7 @@ static struct kv_op op_for(const struct lock_file *file, const struct lock_reque
 static void execute_in_store(struct lock_file *file, struct lock_request *request)
 {
     struct kv_op op = op_for(file, request);
+    if (file->locks->reclaim.pending) return retry_later(file);
     if (!request->enqueued && may_wait_for_range(request) && !return_range_waiters(file->locks)) {
         retry_later(file);
         return;

@@ -23,7 +23,7 @@ bool kv_locks_quiet(const struct kv_locks *locks)
             if (!is_queued(kv__lock_request_of(l))) return false;
         }
     }
-    return true;
+    return !locks->reclaim.pending;
 }
 
 /* Each list is a sequence of items that begin with the byte 1, followed by the byte 0. */

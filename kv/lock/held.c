@@ -4,6 +4,7 @@
  * therefore copied when its result has arrived, and a release or downgrade as soon as it is requested. */
 #include "kv/handover.h"
 #include "kv/lock/client.h"
+#include "kv/lock/reclaim.h"
 
 #include <stdlib.h>
 
@@ -165,9 +166,55 @@ static void encode_claims(struct lock_file *file, struct buf *out)
     kv__lock_table_free(&kept);
 }
 
-void kv_locks_reclaim(struct kv_locks *locks)
+void kv__lock_reclaim_stop(struct kv_locks *locks)
+{
+    if (!locks->reclaim.pending) return;
+    locks->reclaim.pending = false;
+    if (locks->reclaim.active) locks->config.cancel(locks->config.arg, &locks->reclaim.call);
+    clock_disarm(locks->config.clock, &locks->reclaim.retry);
+    buf_free(&locks->reclaim.claims);
+}
+
+/* Like every release, the second step is repeated until it succeeds or the session ends. */
+static void on_applied(struct kv_call *call, const struct kv_reply *reply)
+{
+    struct kv_locks *locks = call->arg;
+    locks->reclaim.active = false;
+    if (!locks->reclaim.pending) return;
+    if (reply->status < 0)
+        return clock_arm(locks->config.clock, &locks->reclaim.retry, kv__locks_now(locks) + LOCK_RETRY_MAX_NS);
+    kv__lock_reclaim_stop(locks);
+    kv__lock_poll_restart(locks);
+}
+
+static void apply_claims(struct timer *timer)
+{
+    struct kv_locks *locks = timer->arg;
+    const struct kv_op op = {.code = KV_LOCK_RECLAIM, .data = buf_slice(&locks->reclaim.claims)};
+    check(locks->reclaim.pending && !locks->reclaim.active);
+    locks->reclaim.active = true;
+    locks->reclaim.call = (struct kv_call){.op = op, .done = on_applied, .arg = locks};
+    locks->config.send(locks->config.arg, &locks->reclaim.call);
+}
+
+/* No request is executed between the steps, so the claims stay valid. */
+static void defer_claims(struct kv_locks *locks, struct slice checked)
+{
+    put_bytes(&locks->reclaim.claims, checked);
+    store_u64(locks->reclaim.claims.p, LOCK_RECLAIM_APPLY);
+    locks->reclaim.pending = true;
+    locks->reclaim.retry = (struct timer){.fire = apply_claims, .arg = locks};
+    clock_arm(locks->config.clock, &locks->reclaim.retry, 0);
+}
+
+void kv_locks_reclaim(struct kv_locks *locks, bool defers)
 {
     struct buf claims = {0};
+    defers = defers && kv_client_session(locks->config.client) && kv_client_level(locks->config.client) >= LEVEL_0_11;
+    if (defers) {
+        put_u64(&claims, LOCK_RECLAIM_CHECK);
+        put_u32(&claims, 0);
+    }
     list_for_each(f, &locks->files)
     {
         struct lock_file *file = container_of(f, struct lock_file, link);
@@ -176,6 +223,7 @@ void kv_locks_reclaim(struct kv_locks *locks)
         encode_claims(file, &claims);
     }
     kv_client_succeed(locks->config.client, &(struct kv_op){.code = KV_LOCK_RECLAIM, .data = buf_slice(&claims)});
+    if (defers) defer_claims(locks, buf_slice(&claims));
     buf_free(&claims);
     kv_locks_continue(locks);
 }

@@ -20,7 +20,7 @@ static void send_op(struct kv_locks *locks, struct kv_op op)
 void kv__lock_poll_start(struct kv_locks *locks)
 {
     uint64_t session = kv_client_session(locks->config.client);
-    if (locks->poll.active || !session || list_empty(&locks->files)) return;
+    if (locks->poll.active || !session || (list_empty(&locks->files) && !locks->reclaim.pending)) return;
     bool may_wait = kv__locks_now(locks) + LEASE_NS / 2 < locks->poll.lease_until;
     send_op(locks, kv_op_lock_poll(session, locks->poll.digest, may_wait));
 }
@@ -51,7 +51,7 @@ static void renew(struct kv_locks *locks, const struct kv_reply *reply)
     /* A reply that is older than a lease may grant a lock that has been lost since. */
     if (!kv__locks_leased(locks)) return;
     locks->poll.digest = reply->off;
-    deliver_notices(locks, reply->data);
+    if (!locks->reclaim.pending) deliver_notices(locks, reply->data); /* A new process does reuse request ids. */
     if (lapsed) {
         list_for_each_safe(l, next, &locks->busy) kv__lock_file_run(container_of(l, struct lock_file, busy_link));
     }
@@ -92,6 +92,13 @@ void kv__lock_poll_forget(struct kv_locks *locks)
 {
     if (locks->poll.digest && locks->poll.call.op.code == KV_LOCK_POLL) cancel(locks);
     locks->poll.digest = 0;
+}
+
+void kv__lock_poll_restart(struct kv_locks *locks)
+{
+    cancel(locks);
+    locks->poll.digest = 0;
+    kv__lock_poll_start(locks);
 }
 
 void kv__lock_poll_stop(struct kv_locks *locks)

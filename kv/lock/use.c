@@ -11,6 +11,8 @@ bool kv_locks_are_held(const struct kv_locks *locks)
     return false;
 }
 
+bool kv_locks_are_reclaiming(const struct kv_locks *locks) { return locks->reclaim.pending; }
+
 bool kv_locks_in_use(const struct kv_locks *locks, uint64_t ino) { return kv__lock_file_find(locks, ino) != NULL; }
 
 enum kv_lock_type kv_locks_released(const struct kv_locks *locks, uint64_t ino)

@@ -213,10 +213,7 @@ bool kv__exec_unwatched(struct kv__store *st, const struct kv_op *op, uint64_t i
     case KV_LOCK:
     case KV_LOCK_RETURN:
     case KV_LOCK_RECALL: err = kv__locks_exec(st, op, r); break;
-    case KV_LOCK_RECLAIM:
-        kv__marks_end_session(st->map, st->cur.id); /* The crash has lost the mount's kept pages. */
-        err = kv__locks_reclaim(st, op);
-        break;
+    case KV_LOCK_RECLAIM: err = kv__locks_reclaim(st, op); break;
     case KV_KEPT_MARK:
     case KV_KEPT_UNMARK: err = kv__kept_exec(st, op, r); break;
     case KV_SNAPSHOT_PREPARE:

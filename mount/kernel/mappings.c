@@ -17,9 +17,11 @@ static struct slot *record_of(const struct mount *m, const struct mapping *f)
     return mount__slot(&m->ledger, f->slot);
 }
 
-/* The ledger has the latest version of the file up to which no other client's change is missing from the pages. */
+/* The ledger has the latest version of the file up to which no other client's change is missing from the pages. It
+ * also gets the format level, which a successor needs for kv_locks_reclaim() before it has a connection. */
 static void protect(struct mount *m, struct mapping *f)
 {
+    m->ledger.head->position.level = kv_client_level(m->client);
     if (!f->slot) f->slot = mount__slot_new(&m->ledger, (struct slot){.kind = SLOT_MAPPING, .target = f->ino}, NULL);
     const struct node *n = mount__node_find(m, f->ino);
     if (n) record_of(m, f)->detail = max_u64(record_of(m, f)->detail, n->pages.version);
@@ -268,6 +270,7 @@ bool mount__mappings_are_lost(const struct mount *m, uint64_t ino)
 
 static bool follows_exclusive_lock(const struct mount *m, const struct mapping *f)
 {
+    if (f->crashed && kv_locks_are_reclaiming(m->locks.client)) return true;
     for (struct reader in = reader_of(buf_slice(&f->guards)); reader_left(&in);)
         if (kv_locks_released(m->locks.client, get_u64(&in)) == KV_LOCK_EXCLUSIVE) return true;
     return kv_locks_released(m->locks.client, f->ino) == KV_LOCK_EXCLUSIVE;

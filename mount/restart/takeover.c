@@ -181,7 +181,7 @@ static void recover(struct mount *m)
     }
     reset_change_numbers(&m->ledger);
     m->nodes.incomplete = true;
-    kv_locks_reclaim(m->locks.client);
+    kv_locks_reclaim(m->locks.client, !mount__sweeps_are_idle(m));
     drop_kept_marks(m, true);
 }
 

@@ -13,7 +13,10 @@ static void send_change(void *arg, struct kv_call *call)
         call->op.flags &= ~(uint32_t)LOCK_DELEGATE_READS;
         call->op.data.n = LOCK_RECORD_BYTES;
     }
-    kv_call(mount->client, call);
+    if (mount->has_dirty_pages && call->op.code == KV_LOCK_RECLAIM)
+        mount->reclaim = call;
+    else
+        kv_call(mount->client, call);
 }
 
 static void cancel_change(void *arg, struct kv_call *call) { kv_cancel(((struct rig_mount *)arg)->client, call); }
@@ -138,7 +141,7 @@ void rig_restart(struct rig *rig, unsigned mount)
     rig_continue(rig, mount);
     for (unsigned i = 0; i < RIG_TRACKED; i++)
         if (m->tracked[i].ino) kv_locks_restore(m->locks, &m->tracked[i], i + 1);
-    kv_locks_reclaim(m->locks);
+    kv_locks_reclaim(m->locks, m->has_dirty_pages || m->restarts++ % 2);
 }
 
 void rig_upgrade(struct rig *rig, unsigned mount, struct kv_lock_call **waiting, unsigned count)

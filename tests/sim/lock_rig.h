@@ -23,6 +23,9 @@ struct rig_mount {
     /* The ledger, which a dying process no longer changes. An entry of `tracked` is free if its inode is 0. */
     struct kv_published published;
     struct kv_held_lock tracked[RIG_TRACKED];
+    bool has_dirty_pages; /* A restart then leaves the second step of its reclaim in `reclaim`. */
+    struct kv_call *reclaim;
+    unsigned restarts;
     bool dying;
     bool old; /* Like a mount before 0.10.0, it never asks for a read delegation. */
 };

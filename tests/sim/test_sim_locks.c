@@ -118,6 +118,43 @@ static void test_a_restart_keeps_locks_and_drops_waiters(void **state)
     assert_int_equal(rig.mounts[A].sessions_lost, 0);
 }
 
+static void finish_reclaim(struct rig_mount *mount)
+{
+    assert_non_null(mount->reclaim);
+    kv_call(mount->client, mount->reclaim);
+}
+
+static void test_a_restart_keeps_a_delegation_until_its_pages_are_written(void **state)
+{
+    expect(0, A, 1, 7, EXCLUSIVE);
+    expect(0, A, 1, 7, UNLOCK);
+    rig.mounts[A].has_dirty_pages = true;
+    rig_restart(&rig, A);
+    struct call *reader = request(B, 1, 7, SHARED | WAIT);
+    assert_int_equal(status_within(reader, 15000), RIG_PENDING);
+    finish_reclaim(&rig.mounts[A]);
+    assert_int_equal(status_within(reader, SETTLE_MS), 0);
+    assert_int_equal(rig.mounts[A].sessions_lost, 0);
+}
+
+/* Both processes give their first request the same id. */
+static void test_a_grant_to_the_crashed_process_is_not_taken(void **state)
+{
+    expect(0, B, 1, 7, EXCLUSIVE);
+    expect(RIG_PENDING, A, 1, 7, EXCLUSIVE | WAIT);
+    struct call *next = request(B, 2, 7, EXCLUSIVE | WAIT);
+    rig.mounts[A].has_dirty_pages = true;
+    rig_restart(&rig, A);
+    struct call *late = request(A, 2, 7, EXCLUSIVE | WAIT);
+    expect(0, B, 1, 7, UNLOCK);
+    assert_int_equal(status_within(late, 3000), RIG_PENDING);
+    finish_reclaim(&rig.mounts[A]);
+    assert_int_equal(status_within(next, SETTLE_MS), 0);
+    assert_int_equal(status_within(late, 3000), RIG_PENDING);
+    expect(0, B, 2, 7, UNLOCK);
+    assert_int_equal(status_within(late, SETTLE_MS), 0);
+}
+
 static void test_a_restart_after_an_upgrade_keeps_locks(void **state)
 {
     expect(0, A, 1, 8, EXCLUSIVE);
@@ -842,6 +879,8 @@ int main(void)
         SCENARIO(test_uncontended_locks_cost_one_commit),
         SCENARIO(test_an_upgrade_keeps_holders_and_waiters),
         SCENARIO(test_a_restart_keeps_locks_and_drops_waiters),
+        SCENARIO(test_a_restart_keeps_a_delegation_until_its_pages_are_written),
+        SCENARIO(test_a_grant_to_the_crashed_process_is_not_taken),
         SCENARIO(test_a_restart_after_an_upgrade_keeps_locks),
         SCENARIO(test_a_release_in_flight_is_not_reclaimed),
         SCENARIO(test_a_restart_after_an_eviction_fences),

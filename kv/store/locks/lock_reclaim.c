@@ -7,7 +7,9 @@
  * This is the successor's first change, and it makes the store refuse the predecessor's sequence numbers. The claims
  * come from the mount's ledger, which gains a lock before the program is told, and loses it before the release is
  * sent. */
+#include "kv/lock/reclaim.h"
 #include "kv/lock/rows.h"
+#include "kv/store/leases/kept_rows.h"
 #include "kv/store/locks/locks.h"
 #include "kv/store/locks/readers.h"
 
@@ -114,13 +116,28 @@ static int visit_files(struct kv__store *st, const struct omap *index, bool appl
     return !err && found < omap_count(index) ? -ENOLCK : err;
 }
 
+/* Removes the entry that names a step from the claims. Returns that step, or 0. */
+static uint64_t take_step(struct slice *claims)
+{
+    struct reader in = reader_of(*claims);
+    struct slice records;
+    uint64_t step;
+    if (!kv__lock_claims_next(&in, &step, &records) || step < LOCK_RECLAIM_APPLY || records.n) return 0;
+    *claims = slice_sub(*claims, claims->n - reader_left(&in), reader_left(&in));
+    return step;
+}
+
 int kv__locks_reclaim(struct kv__store *st, const struct kv_op *op)
 {
+    struct slice claims = op->data;
+    const uint64_t step = st->level >= LEVEL_0_11 ? take_step(&claims) : 0;
+    /* The crash has lost the mount's kept pages. The marks that the second step finds are the successor's. */
+    if (step != LOCK_RECLAIM_APPLY) kv__marks_end_session(st->map, st->cur.id);
     if (st->level < LEVEL_0_4) return -EOPNOTSUPP;
     struct omap *index = omap_new();
-    int err = st->cur.mount ? index_claims(op->data, index) : -EINVAL;
+    int err = st->cur.mount ? index_claims(claims, index) : -EINVAL;
     if (!err) err = visit_files(st, index, false);
-    if (!err) check(visit_files(st, index, true) == 0);
+    if (!err && step != LOCK_RECLAIM_CHECK) check(visit_files(st, index, true) == 0);
     omap_free(index);
     return err;
 }

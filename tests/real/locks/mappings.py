@@ -252,6 +252,33 @@ class Mappings(unittest.TestCase):
         until(lambda: self.contents(1) == b"a")
         self.assertIsNone(first.call(os.fsync, first.fd))
 
+    def test_a_crash_passes_stores_on_before_their_lock(self):
+        pages = 200
+        first, second = self.pair(size=pages * PAGE)
+        first.take("flock", WRITE)
+        first.call(store, 0, b"x" * pages, PAGE)
+        first.take("flock", UNLOCK)
+        crash_first()
+        second.take("flock", READ, True)
+        self.assertEqual(second.call(load, (pages - 1) * PAGE, 1), b"x")
+        self.assertEqual(second.call(load, 0, pages * PAGE)[::PAGE], b"x" * pages)
+
+    def test_a_crash_on_a_full_volume_keeps_others_out(self):
+        quorumfs("volume", "create", "/" + self.name, "--size", "1M")
+        Path(SECOND, self.name, "file").touch()
+        os.truncate(f"{SECOND}/{self.name}/file", 2 << 20)
+        first, second, third = (Mapper(f"{mount}/{self.name}/file") for mount in (FIRST, SECOND, SECOND))
+        first.take("flock", WRITE)
+        first.call(store, 0, b"x" * (2 << 20))
+        first.take("flock", UNLOCK)
+        crash_first()
+        second.take("flock", READ, True)
+        self.assertIn("keeps the pages in memory", self.log())
+        self.assertTrue(second.dies_of_access())
+        quorumfs("volume", "set", "/" + self.name, "--size", "64M")
+        third.take("flock", READ, True)
+        self.assertEqual(third.call(load, 0, 2 << 20), b"x" * (2 << 20))
+
     def test_a_crash_never_undoes_the_stores_of_another_mount(self):
         first, _ = self.share_page()
         crash_first()
