@@ -1,8 +1,12 @@
 /* verify.c - `quorumfs verify`: its command line and its report. */
 #include "cli/options.h"
 #include "admin/verify/verify.h"
+#include "mount/mount.h"
 
 #include <jansson.h>
+#include <linux/limits.h>
+#include <sys/utsname.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #define DEFAULT_TIME_MS    10000U
@@ -142,6 +146,25 @@ static unsigned print_report(const struct arguments *a, const struct verify_repo
     return failed;
 }
 
+/* Prints the remedy if the directory is on a mount whose reads are known not to be atomic. */
+static void explain_page_cache(const char *dir)
+{
+    char text[XATTR_SIZE_MAX];
+    struct utsname system;
+    ssize_t length = getxattr(dir, MOUNT_STATS_XATTR, text, sizeof text);
+    json_t *stats = length < 0 ? NULL : json_loadb(text, (size_t)length, 0, NULL);
+    const char *reason = json_string_value(json_object_get(stats, "page_cache_reason"));
+    if (reason && strcmp(reason, "option") == 0)
+        fail(EXIT_FAILED, "%s has -o pagecache, so a read can see a running write; mount it with -o strict instead",
+             dir);
+    else if (reason && uname(&system) == 0)
+        fail(EXIT_FAILED,
+             "Linux %s reads %s through its page cache, so a read can see a running write; mount it with -o strict, "
+             "or use Linux 6.6 or later",
+             system.release, dir);
+    json_decref(stats);
+}
+
 static int conclude(const struct arguments *a, const struct verify_report *report, int err)
 {
     if (err == -EINVAL) return usage_error("verify", "%s", report->error);
@@ -152,6 +175,7 @@ static int conclude(const struct arguments *a, const struct verify_report *repor
     if (err == -EINTR) return fail(EXIT_FAILED, "the check was interrupted");
     if (err == -ECANCELED) return fail(EXIT_FAILED, "a test process was killed, so the check is incomplete");
     if (err) return fail(EXIT_FAILED, "cannot start the test processes: %s; lower --processes", err_text(err));
+    for (unsigned i = 0; failed && i < a->options.ndirs; i++) explain_page_cache(a->options.dirs[i]);
     return failed ? fail(EXIT_FAILED, "%u of the workloads failed", failed) : EXIT_OK;
 }
 

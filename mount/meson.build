@@ -32,6 +32,7 @@ mount_sources = files(
   'kernel/caching.c',
   'kernel/checks.c',
   'kernel/dentry.c',
+  'kernel/growing.c',
   'kernel/guard.c',
   'kernel/inspector.c',
   'kernel/installer.c',

@@ -26,6 +26,8 @@ struct handle {
     uint64_t id;                      /* of its slot in the ledger, which has its flags */
     struct node *node;
     uint64_t read_end;                /* of LOCALITY_IOC_READ_END; a restart forgets it */
+    uint64_t first_size;              /* kernel/growing.c */
+    bool is_advised;
     pid_t opener;                     /* a thread, or 0 after a restart */
 };
 
@@ -127,5 +129,11 @@ void mount__owed_after_removal(struct mount *m, const struct node *n);   /* n ma
 void mount__owed_hold(struct request *r);                                /* r may reply with an existing file */
 void mount__owed_go_on(struct mount *m);                                 /* such a request has ended */
 bool mount__owed_gives(const struct mount *m, uint64_t ino);             /* is the answer for ino under way? */
+
+/* Whether read(2) of a read-only descriptor goes through the kernel's pages. handle.c has the whole rule. */
+static inline bool mount__reads_use_pages(const struct mount *m)
+{
+    return m->pagecache || (!m->kernel.direct_mmap && !m->strict);
+}
 
 #endif

@@ -99,6 +99,8 @@ static json_t *describe(const struct mount *m, const struct fuse_ctx *caller)
     const char *snapshot = m->root.route.snapshot;
     if (snapshot) json_object_set_new(root, "snapshot", json_string(snapshot));
     if (snapshot) json_set_number(root, "snapshot_tag", m->root.ino >> FS_TAG_SHIFT);
+    if (mount__reads_use_pages(m))
+        json_object_set_new(root, "page_cache_reason", json_string(m->pagecache ? "option" : "kernel"));
     json_set_number(root, "uptime_ms", uptime_ms);
     json_set_number(root, "restarts", m->ledger.head->restarts);
     json_set_number(root, "upgrades", m->ledger.head->upgrades);

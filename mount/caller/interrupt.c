@@ -8,11 +8,18 @@
  * until they end. */
 #include "mount/caller/interrupt.h"
 #include "mount/caller/signals.h"
+#include "mount/caller/system_call.h"
 #include "mount/state.h"
 
 #define FIRST_POLL_NS (2 * NS_PER_MS) /* most requests end sooner, which saves reading /proc */
 #define POLL_NS       (100 * NS_PER_MS)
+#define PAGES_POLL_NS (250 * NS_PER_MS)
 #define GRACE_NS      (2 * NS_PER_S)
+
+static bool interrupts(const struct mount *m, enum signal_effect effect)
+{
+    return effect == SIGNAL_INTERRUPT || (effect == SIGNAL_ALARM && m->soft_timeout_ms);
+}
 
 static void poll_caller(struct timer *timer)
 {
@@ -24,8 +31,7 @@ static void poll_caller(struct timer *timer)
     if (hook) return hook(r);
     enum signal_effect effect = mount__signal_pending(fuse_req_ctx(r->req)->pid);
     if (effect == SIGNAL_FATAL) return mount__cancel(r);
-    bool interrupts = effect == SIGNAL_INTERRUPT || (effect == SIGNAL_ALARM && r->m->soft_timeout_ms);
-    if (interrupts && now >= r->interrupt.since + GRACE_NS) mount__withdraw(r);
+    if (interrupts(r->m, effect) && now >= r->interrupt.since + GRACE_NS) mount__withdraw(r);
 }
 
 static void on_interrupt(fuse_req_t req, void *request)
@@ -39,4 +45,35 @@ void mount__interrupt_watch(struct request *r)
 {
     r->interrupt.timer = (struct timer){.fire = poll_caller, .arg = r};
     fuse_req_interrupt_func(r->req, on_interrupt, r);
+}
+
+/* ---- read(2) through the kernel's pages ----
+ *
+ * The kernel first reads the pages ahead, with requests for which it sends no INTERRUPT, and lets only a fatal signal
+ * end the wait. If such a request fails, each waiter asks for its page again with an ordinary request. Failing it is
+ * therefore harmless, and needs no grace period. */
+
+static bool is_reading(pid_t thread)
+{
+    struct system_call call;
+    return system_call__read(thread, &call) == 0 && system_call__reads(&call);
+}
+
+/* A request counts as read-ahead if no INTERRUPT has followed the signal that the previous poll has found. */
+static void poll_page_reader(struct timer *timer)
+{
+    struct request *r = timer->arg;
+    const pid_t thread = fuse_req_ctx(r->req)->pid;
+    const bool had_signal = !r->must_complete;
+    r->must_complete =
+        r->phase != REQUEST_CALL || !interrupts(r->m, mount__signal_pending(thread)) || !is_reading(thread);
+    if (fuse_req_interrupted(r->req)) return poll_caller(timer);
+    clock_arm(r->m->clock, timer, clock_now(r->m->clock) + PAGES_POLL_NS);
+    if (had_signal) mount__withdraw(r);
+}
+
+void mount__interrupt_watch_pages(struct request *r)
+{
+    r->interrupt.timer.fire = poll_page_reader;
+    clock_arm(r->m->clock, &r->interrupt.timer, clock_now(r->m->clock) + PAGES_POLL_NS);
 }

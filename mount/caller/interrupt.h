@@ -5,5 +5,7 @@
 struct request;
 
 void mount__interrupt_watch(struct request *r);
+/* Call it in addition for a READ that fills pages for which read(2) may be waiting. */
+void mount__interrupt_watch_pages(struct request *r);
 
 #endif

@@ -59,6 +59,13 @@ bool system_call__returns_xattr(const struct system_call *call)
     return n == SYS_getxattr || n == SYS_lgetxattr || n == SYS_fgetxattr || n == CALL_GETXATTRAT;
 }
 
+bool system_call__reads(const struct system_call *call)
+{
+    uint64_t n = call->number;
+    return n == SYS_read || n == SYS_pread64 || n == SYS_readv || n == SYS_preadv || n == SYS_preadv2 ||
+           n == SYS_sendfile || n == SYS_splice;
+}
+
 bool system_call__examines(const struct system_call *call)
 {
     switch (call->number) {

@@ -20,6 +20,8 @@ bool system_call__examines(const struct system_call *call);
 /* These recognize the families of stat(2) and getxattr(2). */
 bool system_call__returns_attributes(const struct system_call *call);
 bool system_call__returns_xattr(const struct system_call *call);
+/* Returns whether it is of the family of read(2), or sendfile(2) or splice(2). */
+bool system_call__reads(const struct system_call *call);
 /* Returns whether it is an open(2) with O_PATH, which asks nothing about the file that it finds. */
 bool system_call__opens_path(const struct system_call *call);
 

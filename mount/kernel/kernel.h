@@ -94,6 +94,7 @@ struct notice {
     uint64_t size, shrinks; /* if size is not 0: raise the size, unless node->pages.shrinks has changed */
     struct node *node;
     dev_t reload; /* if not 0: the mount's device; reload the size through the caller's descriptor */
+    dev_t advise; /* likewise; turn off the read-ahead of the caller's descriptors */
     pid_t caller;
     uint64_t fills, version;     /* for pages__dropped() */
     struct request *request;     /* waits for the notice; NULL if there is none or it was cancelled */

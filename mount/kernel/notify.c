@@ -3,10 +3,11 @@
  * The kernel takes page or directory locks for these notifications. A request that waits for the cluster may hold those
  * locks, so each notification in flight gets a thread, up to NOTIFIERS_MAX. The threads write directly to the device
  * (see guard.c for why they bypass libfuse). Completion callbacks run on the loop. */
-#include "mount/proc_status.h"
+#include "mount/caller/thread.h"
 #include "mount/state.h"
 #include "util/fatal.h"
 
+#include <fcntl.h>
 #include <linux/fuse.h>
 #include <signal.h>
 #include <stdlib.h>
@@ -91,6 +92,13 @@ static bool outwait_lowering(const struct pages *pages)
     return polls < LOWERING_POLLS;
 }
 
+/* It returns false, so that all of the caller's descriptors of the file get the advice. */
+static bool stop_read_ahead(int fd)
+{
+    posix_fadvise(fd, 0, 0, POSIX_FADV_RANDOM);
+    return false;
+}
+
 /* Pages are dropped first. A larger size would expose the zeros that pad the old last page. */
 static void deliver(struct notifier *t, struct notice *n)
 {
@@ -106,6 +114,7 @@ static void deliver(struct notifier *t, struct notice *n)
     }
     if (n->size) raise_size(device, n);
     if (n->reload) mount__size_reload(n->caller, n->reload, n->ino);
+    if (n->advise) thread__with_copy(n->caller, n->advise, n->ino, stop_read_ahead);
 }
 
 static void *run(void *arg)

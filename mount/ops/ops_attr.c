@@ -1,5 +1,6 @@
 /* ops_attr.c - attributes: getattr, setattr, statfs. */
 #include "mount/caller/owner.h"
+#include "mount/kernel/growing.h"
 #include "mount/locks.h"
 #include "mount/ops/access.h"
 #include "mount/ops/ops.h"
@@ -12,6 +13,7 @@ static void finish_getattr(struct request *r, const struct kv_reply *reply)
 {
     if (reply->status < 0) return mount__reply_stale(r, reply->status);
     mount__unchecked_clear(r);
+    if (r->needs_size && S_ISREG(reply->attr.mode)) mount__growing_note_size(r, reply->attr.size);
     mount__order_getattr(r, &reply->attr, mount__send);
 }
 
@@ -19,10 +21,11 @@ static void finish_getattr(struct request *r, const struct kv_reply *reply)
 void mount__op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
     const struct mount *m = fuse_req_userdata(req);
-    if (mount__let_unmount(req, ino) || (m->pagecache && mount__fence_handle(req, fi))) return;
+    if (mount__let_unmount(req, ino) || (mount__reads_use_pages(m) && mount__fence_handle(req, fi))) return;
     struct request *r = mount__begin(req, KV_GETATTR, ino, finish_getattr);
     if (!r) return;
     r->needs_size = fi != NULL;
+    if (fi) r->fi.fh = fi->fh;
     r->statx = r->m->kernel.statx;
     r->shrinks = mount__node_get(r->m, ino)->pages.shrinks;
     mount__quickstat_send(r, ino);

@@ -3,6 +3,7 @@
  * Direct reads and writes bypass the kernel's pages, so they keep the pages of a mapped file up to date here. Files
  * that have no cached pages skip those steps. */
 #include "cache/readahead.h"
+#include "mount/caller/interrupt.h"
 #include "mount/caller/loader.h"
 #include "mount/kernel/caching.h"
 #include "mount/kernel/mapped.h"
@@ -59,8 +60,8 @@ static void refresh_then_read(struct request *r, const struct kv_reply *reply)
 void mount__op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi)
 {
     const struct mount *m = fuse_req_userdata(req);
-    bool page_fault = m->kernel.direct_mmap && !is_direct(fi); /* EIO would kill a program that runs from the mount */
-    if ((!page_fault || mount__mappings_are_lost(m, ino)) && mount__fence_handle(req, fi)) return;
+    /* EIO would kill a program that runs from the mount. A read(2) through the pages is fenced in its GETATTR. */
+    if ((is_direct(fi) || mount__mappings_are_lost(m, ino)) && mount__fence_handle(req, fi)) return;
     struct request *r = mount__begin(req, KV_READ, ino, refresh_then_read);
     if (!r) return;
     r->fi.fh = fi->fh;
@@ -69,6 +70,7 @@ void mount__op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, stru
     r->size = min_u64(size, KV_DATA_MAX);
     r->direct = is_direct(fi);
     r->must_complete = !r->direct; /* a failed page fault is SIGBUS */
+    if (!r->direct && (mount__reads_use_pages(m) || mount__lends_freely(m, ino))) mount__interrupt_watch_pages(r);
     if (!r->direct && mount__slot_of(req, fi)->writable && !mount__mapped_allows_fault(r))
         return mount__reply_err(r, -ENOSPC);
     if (!r->direct && !r->node->pages.fills && !r->node->attr.blocks)

@@ -30,7 +30,7 @@ def outage():
             os.kill(pid, signal.SIGCONT)
 
 
-class Outage(Case):
+class Blocking(Case):
     def blocked(self, action, *handled):
         """Starts the action in a process that handles the given signals, and returns once it has begun."""
         ready = FORK.Event()
@@ -48,6 +48,8 @@ class Outage(Case):
         self.wait_until(lambda: thread_states(process.pid) in (["S"], ["D"]))
         return process
 
+
+class Outage(Blocking):
     def test_signals_that_do_not_kill(self):
         (self.b / "mapped").write_bytes(b"m")
         mapping = mmap.mmap(self.open(self.a / "mapped"), 0)
