@@ -61,7 +61,7 @@ bool mount__export_from_nfs(const struct request *r)
 /* A caller that the mount cannot see may be an ordinary program, whose reads have to stay atomic. */
 bool mount__export_needs_page_cache(const struct request *r)
 {
-    if ((r->fi.flags & O_ACCMODE) == O_RDONLY || r->m->strict || fuse_req_ctx(r->req)->pid == 0) return false;
+    if ((r->fi.flags & O_ACCMODE) == O_RDONLY || fuse_req_ctx(r->req)->pid == 0) return false;
     return mount__export_from_nfs(r);
 }
 

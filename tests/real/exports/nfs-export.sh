@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # tier: long
 # limit: 900
-# The kernel's NFS server exports a write-back mount with the example files. The case changes a setting of the kernel, so
+# The kernel's NFS server exports a mount with the example files. The case changes a setting of the kernel, so
 # it runs only in the guest of `scripts/test --old-kernel`.
 # shellcheck source=tests/real/lib/lib.sh
 . "$TOP/tests/real/lib/lib.sh"
@@ -23,13 +23,14 @@ mount -t nfsd nfsd /proc/fs/nfsd
 up --nodes 1 >/dev/null
 chmod 777 "$M"
 
+# start_server [MOUNT_OPTION]
 start_server() {
-    mount_site -o writeback
+    mount_site -o "${1:-writeback}" --pidfile "$WORK/site.pid"
     exportfs -r
     exportfs -i -o ro,fsid=0,no_subtree_check 192.0.2.0/24:/mnt # The guest's own root cannot be the root of NFSv4.
     rpc.mountd --foreground -N 2 -N 3 &
     mountd=$!
-    echo 1048576 >/proc/fs/nfsd/max_block_size
+    sed -n 's/^ExecStartPre=-//p' "$EXAMPLES/nfs-requests.conf" | sh
     rpc.nfsd -N 3 --grace-time 10 --lease-time 10 4
 }
 stop_server() {
@@ -80,22 +81,6 @@ done
 say "changes are not acknowledged without the nodes, and locks apply across mounts"
 python3 -S "$TOP/tests/real/exports/nfs_client.py" $N $SITE "$M" "$(pid_of 1)"
 
-say "a copy takes one commit for each request of the client"
-head -c 8M /dev/urandom >"$WORK/data"
-for access in O_WRONLY O_RDWR; do
-    before=$(field 1 commit)
-    python3 -Sc 'import os, sys
-fd = os.open(sys.argv[1], os.O_CREAT | getattr(os, sys.argv[2]), 0o666)
-os.write(fd, sys.stdin.buffer.read())
-os.fsync(fd)' $N/copy.$access $access <"$WORK/data"
-    commits=$(($(field 1 commit) - before))
-    [ $commits -le 32 ] || die "8 MiB took $commits commits"
-    cmp "$WORK/data" $N/copy.$access
-    cmp "$WORK/data" "$M/copy.$access"
-done
-echo changed | dd of="$M/copy.O_RDWR" conv=notrunc status=none
-expect 0 '^changed$' head -1 $N/copy.O_RDWR
-
 say "a directory in a snapshot stays usable when the server mounts again"
 mkdir -p "$M/a/b"
 echo saved >"$M/a/b/file"
@@ -107,4 +92,13 @@ expect 0 '^saved$' cat /dev/fd/3/file
 exec 3<&-
 umount $N
 stop_server
+
+for mode in rw writeback strict; do
+    say "with -o $mode, a copy takes few commits, and a crash loses nothing that the client has synced"
+    start_server $mode
+    mount_client
+    python3 -S "$TOP/tests/real/exports/nfs_copy.py" $N "$M" "$D" "$WORK/site.pid"
+    umount $N
+    stop_server
+done
 sysctl fs.leases-enable=1
