@@ -22,6 +22,8 @@ struct kept {
     bool armed, paused;
     void (*unlinked)(void *arg);
     void *arg;
+    void (*changed)(void *arg, const struct fs_attr *attr);
+    void *changed_arg;
     struct {
         void (*start)(void *arg);
         void *arg;
@@ -228,6 +230,12 @@ static void on_emptied(struct kept_file *f)
     if (list_empty(&k->files)) arm(k, 0);
 }
 
+static void on_changed(struct kept_file *f, const struct fs_attr *attr)
+{
+    const struct kept *k = f->arg;
+    if (k->changed) k->changed(k->changed_arg, attr);
+}
+
 static void on_unlinked(struct kept_file *f)
 {
     const struct kept *k = f->arg;
@@ -240,6 +248,7 @@ static struct kept_file *file_new(struct kept *k, uint64_t ino)
     struct kept_file *f = xmalloc(sizeof *f);
     *f = (struct kept_file){.cache = k->cache, .ino = ino, .owned = k->owned, .emptied = on_emptied, .arg = k};
     f->unlinked = on_unlinked;
+    f->changed = on_changed;
     if (hooks->marked) f->slot = hooks->marked(hooks->arg, &(struct cache_mark){CACHE_MARK_KEPT, ino, 0});
     cache__overlay_init(&f->pages);
     cache__overlay_init(&f->below);
@@ -510,6 +519,12 @@ void kept_watch_unlinks(struct kept *k, void (*unlinked)(void *arg), void *arg)
 {
     k->unlinked = unlinked;
     k->arg = arg;
+}
+
+void kept_watch_changes(struct kept *k, void (*changed)(void *arg, const struct fs_attr *attr), void *arg)
+{
+    k->changed = changed;
+    k->changed_arg = arg;
 }
 
 void kept_stop(struct kept *k)

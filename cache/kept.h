@@ -29,6 +29,8 @@ struct kept;
 struct kept *kept_new(struct cache *cache);
 /* unlinked() runs whenever a file with kept pages is found to have no name. It must not call this layer. */
 void kept_watch_unlinks(struct kept *k, void (*unlinked)(void *arg), void *arg);
+/* changed() runs when this layer has given a file a new version by itself. It must not call this layer either. */
+void kept_watch_changes(struct kept *k, void (*changed)(void *arg, const struct fs_attr *attr), void *arg);
 /* Loses all pages, and passes the calls that wait for them to the cache. Later calls are still forwarded. */
 void kept_stop(struct kept *k);
 /* Call it before cache_free(). */

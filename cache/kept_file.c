@@ -269,6 +269,7 @@ static void review_lapse(struct kept_file *f, const struct fs_attr *attr)
 static void take_mark(struct kept_file *f, const struct kv_reply *reply)
 {
     const bool was_held = f->mark & KV_KEPT_HELD, has_row = reply->off & (KV_KEPT_HELD | KV_KEPT_VOID);
+    if (f->call.op.code == KV_KEPT_MARK && !(reply->off & KV_KEPT_HELD)) f->changed(f, &reply->attr);
     f->mark = has_row ? (uint8_t)reply->off : 0;
     if (f->call.op.code == KV_KEPT_MARK)
         f->mark = (uint8_t)(KV_KEPT_HELD | f->call.op.flags | (reply->off & KV_KEPT_SHARED));
@@ -312,6 +313,7 @@ static void take_resent(struct kept_file *f, const struct kv_reply *reply)
     f->step = changed ? KEPT_START : KEPT_CURRENT;
     if (reply->status >= 0) {
         note_change(f, reply, f->dated);
+        f->changed(f, &reply->attr);
         job->accepted = true;
     } else if (!changed || ++job->mismatches >= MISMATCHES_MAX) {
         if (!changed) f->refusal = reply->status;

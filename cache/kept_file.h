@@ -69,6 +69,7 @@ struct kept_file {
     unsigned depth;                        /* of the functions on the stack that use the file */
     void (*emptied)(struct kept_file *f);  /* It has neither pages nor jobs, and may be freed. */
     void (*unlinked)(struct kept_file *f); /* A job has found that it has no name. */
+    void (*changed)(struct kept_file *f, const struct fs_attr *attr);
     void *arg;
 };
 

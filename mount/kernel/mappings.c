@@ -308,7 +308,7 @@ bool mount__mappings_accept_write(struct mount *m, uint64_t ino)
 /* The originals are gone, so a whole page could undo what another mount has written under its lock. */
 bool mount__mappings_accept_version(struct mount *m, struct mapping *f, uint64_t version)
 {
-    return !f->crashed || version == record_of(m, f)->detail || fence_file(m, f->ino);
+    return !f->crashed || version <= record_of(m, f)->detail || fence_file(m, f->ino);
 }
 
 /* ---- a new process ---- */

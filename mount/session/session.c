@@ -158,6 +158,8 @@ out:
 /* Releasing a deleted file drops its kept pages. */
 static void release_deleted_files(void *mount) { mount__owed_soon(mount, 100 * NS_PER_MS); }
 
+static void note_kept_change(void *mount, const struct fs_attr *attr) { mount__mappings_changed(mount, attr); }
+
 void mount_start(struct mount *m, struct kv_client *client)
 {
     m->client = client;
@@ -165,6 +167,7 @@ void mount_start(struct mount *m, struct kv_client *client)
     m->cache = cache_new(m->clock, client, &m->cache_config);
     m->kept = kept_new(m->cache);
     kept_watch_unlinks(m->kept, release_deleted_files, m);
+    kept_watch_changes(m->kept, note_kept_change, m);
     kept_watch_write_backs(m->kept, mount__mapped_flush_for_leader, m);
     mount__locks_start(m);
     if (m->taken_over) mount__take_over(m);
