@@ -3,6 +3,7 @@ import argparse
 import collections
 import contextlib
 import fcntl
+import mmap
 import os
 import statistics
 import time
@@ -109,6 +110,34 @@ def lock_rate(paths: list[Path], seconds: float) -> float:
     return pairs / (time.monotonic() - start)
 
 
+def mapped_rate(path: Path, seconds: float) -> float:
+    """Stores to the pages of a mapping in turn, each under a lock of its own."""
+    path.write_bytes(bytes(MIB))
+    with open(path, "r+b") as file, mmap.mmap(file.fileno(), 0) as view:
+        stores, start = 0, time.monotonic()
+        while not stores or time.monotonic() < start + seconds:
+            at = stores * mmap.PAGESIZE % MIB
+            fcntl.lockf(file, fcntl.LOCK_EX, 1, at)
+            view[at] ^= 1
+            fcntl.lockf(file, fcntl.LOCK_UN, 1, at)
+            stores += 1
+        return stores / (time.monotonic() - start)
+
+
+def compare_mappings(args: argparse.Namespace, root: Path, settings: Settings) -> str:
+    samples: Samples = collections.defaultdict(list)
+    with contextlib.ExitStack() as stack:
+        systems = {name: stack.enter_context(Quorumfs(name, root / name, settings).running())
+                   for name in ("default", "old")}
+        for system in systems.values():
+            system.mount(system.point)
+        for index in range(args.rounds or 3):
+            for name, system in systems.items():
+                samples[name].append(mapped_rate(system.point / str(index), LOCK_SECONDS * args.scale))
+    return markdown([["Program", "Per second", "The baseline's", "Ratio"],
+                     ["Locked stores to a mapping, alone", *comparison(samples, "default", "old", "default")]])
+
+
 def locks(args: argparse.Namespace, root: Path, settings: Settings) -> Iterator[str]:
     table = [["Where", "Lock and unlock pairs per second"]]
     with Quorumfs("default", root / "cluster", settings).running() as system:
@@ -121,3 +150,5 @@ def locks(args: argparse.Namespace, root: Path, settings: Settings) -> Iterator[
             rates = [lock_rate(paths, LOCK_SECONDS * args.scale) for _ in range(args.rounds or 1)]
             table.append([label, number(statistics.median(rates))])
     yield markdown(table)
+    if args.baseline:
+        yield compare_mappings(args, root, settings)
