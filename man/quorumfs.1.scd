@@ -1029,6 +1029,9 @@ inotify, inotify\_events, inotify\_weakened, inotify\_missed, inotify\_gaps
 	Whether change events are on; since mounting, the events replayed, the changes with an event that was
 	postponed, replaced or left out, the events that could not be replayed, and the gaps.
 
+page\_cache\_reason
+	Present if reads use the kernel's page cache: "kernel" before Linux 6.6, or "option" with *-o pagecache*.
+
 waiting\_reason
 	Why requests have been waiting for long, and the remedy; otherwise null.
 
