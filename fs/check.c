@@ -13,6 +13,7 @@
 #include "fs/snapshots/hidden.h"
 #include "fs/snapshots/history.h"
 #include "fs/data/payload.h"
+#include "fs/data/remnant.h"
 #include "fs/snapshots/pinned.h"
 #include "fs/accounts/quota.h"
 #include "fs/varint.h"
@@ -30,6 +31,7 @@ struct checker {
     uint64_t extents, extent_rows;   /* found from inodes, and all */
     struct fs_snapshot_totals snapshots; /* found */
     struct fs_packed_sums packed;    /* found */
+    uint64_t remnants;               /* found */
     struct buf named;                /* uint64_t each */
     struct buf borders;              /* struct border each */
 };
@@ -347,18 +349,16 @@ static int compare_borders(const void *a, const void *b)
 
 static bool is_run_of(const struct omap_iter *it, uint64_t index, struct run *out)
 {
-    return it->valid && fs__key_of(omap_iter_key(it), ROW_PAYLOAD, index) &&
-           fs__run_decode(omap_iter_key(it), omap_iter_value(it), out) == 0;
+    uint64_t found;
+    return fs__run_at(it, &found, out) && found == index;
 }
 
 /* A remnant lies in a striped band, overlaps nothing, and touches referenced bytes but no other remnant. */
-static bool is_proper_remnant(const struct fs *fs, const struct omap_iter *it)
+static bool is_proper_remnant(const struct fs *fs, const struct omap_iter *it, uint64_t index, struct run run)
 {
     struct omap_iter back = *it, on = *it;
-    struct run run, before, after;
-    if (!it->valid || !fs__key_of_kind(omap_iter_key(it), ROW_PAYLOAD)) return false;
-    const uint64_t index = fs__key_get_id(omap_iter_key(it));
-    if (!is_run_of(it, index, &run) || run.refs != REFERENCE_STRIPE) return false;
+    struct run before, after;
+    if (run.refs != REFERENCE_STRIPE) return false;
     omap_prev(&back);
     omap_next(&on);
     const bool follows = is_run_of(&back, index, &before) && before.hi >= run.lo;
@@ -368,9 +368,11 @@ static bool is_proper_remnant(const struct fs *fs, const struct omap_iter *it)
     return (follows || precedes) && (!fs->is_striped || fs->is_striped(fs->map, index));
 }
 
-static void skip_remnants(const struct checker *c, struct omap_iter *it)
+static void skip_remnants(struct checker *c, struct omap_iter *it)
 {
-    while (is_proper_remnant(c->fs, it)) omap_next(it);
+    struct run run;
+    for (uint64_t index; fs__run_at(it, &index, &run) && is_proper_remnant(c->fs, it, index, run); omap_next(it))
+        c->remnants += run.hi - run.lo;
 }
 
 /* The payload rows must go on with exactly this run. */
@@ -425,6 +427,7 @@ static int check_counters(struct checker *c)
     const struct fs_packed_sums sums = fs__packing_sums(c->fs->map);
     if (!same_sums(sums, c->packed) || !same_sums(sums, fs__packing_of(c->fs->map, 0)))
         return wrong(c, "the totals of packed data differ from the extents");
+    if (c->remnants != fs_remnants(c->fs).bytes) return wrong(c, "the total of the remnants differs from the payload rows");
     if (is->next_ino < must->next_ino) return wrong(c, "the next inode number is in use");
     return 0;
 }

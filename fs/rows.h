@@ -64,6 +64,7 @@
     X(SITE, '{') /* kv/store/standbys/site.h */ \
     X(ENTRY_SESSIONS, '|') /* kv/store/entries/entry_rows.h */ \
     X(PACKING, '}') /* fs/data/packing.h */ \
+    X(REMNANTS, '~') /* fs/data/remnant.h */ \
     X(EXTENT, 'x') /* fs/key.c */ \
     X(FORK, 'y') /* kv/store/cluster/forks.h */ \
     X(CLEARED, 'z') /* kv/store/cluster/cleared.h */

@@ -79,6 +79,7 @@ kv_sources = files(
   'server/data/any_node.c',
   'server/data/bulk.c',
   'server/data/defrag.c',
+  'server/data/reclaim.c',
   'server/data/repack.c',
   'server/data/rewrite.c',
   'server/data/stage.c',

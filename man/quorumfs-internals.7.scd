@@ -95,6 +95,11 @@ Files that share data each get their own copy, but only if *df* shows more space
 The leader also fills holes that contain no aligned block of 4 KiB, as *rsync -S* leaves them, because each costs an
 extent. The zeros count in *du* and in quotas, but never exceed a quota.
 
+With parity, an overwritten, truncated or punched part of a write keeps its space until the leader has moved the rest.
+Clones and snapshots still share the moved data, which has copies until it is coded again. If those would take more
+space than the move frees, it waits until space is short, unless *parity on --after* is at most an hour. Less than a
+sixteenth of a write is not reclaimed.
+
 In *status --json*, the leader's *defrag\_pending* is 0 when it has finished.
 
 # KEPT PAGES

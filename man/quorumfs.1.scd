@@ -313,7 +313,7 @@ reloads its identity.
 	Confirm each read with a majority. See "Clocks" in SEMANTICS.md.
 
 *--no-defrag*
-	Do not rewrite fragmented files while this node is the leader.
+	Do not rewrite fragmented files or partly unused coded data while this node is the leader.
 
 *--scrub-interval* _TIME_
 	Verify all data on disk this often, or never with *off*. The default is 7d.

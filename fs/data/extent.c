@@ -218,6 +218,27 @@ static void find_surroundings(const struct plan *p, const struct omap *map, uint
     if (fs__extent_reach(map, p->contents, p->hi, p->hi + FS_PACK_BLOCK, REPEAT_REACH + 1, hi)) *hi = p->hi;
 }
 
+void fs__extent_replace(struct fs *fs, uint64_t ino, uint64_t contents, const struct extent *e)
+{
+    const struct plan plan = fs__plan_blank(contents, e->off, fs__extent_end(e));
+    uint64_t lo = 0, hi = 0;
+    check(fs__extent_in_log(e));
+    if (e->pack.sizes) find_surroundings(&plan, fs->map, &lo, &hi);
+    struct fs_packed_sums change = {.stored = fs__repeated_bytes(fs->map, contents, lo, hi)};
+    extent_put(fs, contents, e, NULL);
+    change.stored -= fs__repeated_bytes(fs->map, contents, lo, hi);
+    fs__account_packed(fs->map, ino, change);
+}
+
+void fs__extent_replace_saved(struct omap *map, uint64_t contents, uint32_t id, const struct extent *e)
+{
+    uint8_t row[EXTENT_ROW_MAX];
+    struct key k;
+    check(fs__extent_in_log(e));
+    const struct slice value = extent_encode(e, NULL, row);
+    fs__saved_put(map, fs__key_pair(&k, ROW_EXTENT, contents, e->off), id, &value);
+}
+
 /* Of one file, from at->off on. Takes one from *max for each. */
 static bool some_of(const struct fs *fs, uint64_t contents, struct fs_extent_at *at, uint32_t *max, fs_extent_fn *emit,
                     void *ctx)

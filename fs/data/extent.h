@@ -64,6 +64,10 @@ int fs__extent_reach(const struct omap *map, uint64_t contents, uint64_t off, ui
 /* Where one inline extent is all that n has: puts one of data, 1 .. FS_INLINE_MAX bytes, in its place. */
 bool fs__extent_swap(struct omap *map, const struct inode *n, struct slice data);
 
+/* These give an extent row the address of *e, and leave the references to the caller. */
+void fs__extent_replace(struct fs *fs, uint64_t ino, uint64_t contents, const struct extent *e);
+void fs__extent_replace_saved(struct omap *map, uint64_t contents, uint32_t id, const struct extent *e);
+
 /* A plan says what the extents in [lo, hi) of a file are to become. It is made without touching the map, and finds all
  * damage there is; applying it then cannot fail. */
 struct extents {

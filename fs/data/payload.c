@@ -7,7 +7,7 @@
 
 #include <stdlib.h>
 
-#include "fs/data/remnant.h"
+#include "fs/data/move.h"
 #include "fs/snapshots/history.h"
 #include "fs/snapshots/pinned.h"
 #include "fs/varint.h"
@@ -51,6 +51,13 @@ int fs__run_decode(struct slice key, struct slice row, struct run *out)
     out->hi = out->lo + len;
     bool sane = len > 0 && len <= UINT32_MAX && out->hi <= UINT32_MAX && out->refs > 0 && out->refs <= REFERENCE_STRIPE;
     return reader_done(&r) && sane ? 0 : -EUCLEAN;
+}
+
+bool fs__run_at(const struct omap_iter *it, uint64_t *index, struct run *run)
+{
+    if (!it->valid || !fs__key_of_kind(omap_iter_key(it), ROW_PAYLOAD)) return false;
+    *index = fs__key_get_id(omap_iter_key(it));
+    return fs__run_decode(omap_iter_key(it), omap_iter_value(it), run) == 0;
 }
 
 static void run_put(struct omap *map, uint64_t index, const struct run *x)
@@ -131,7 +138,7 @@ struct adjust {
     uint64_t index, lo, hi;
     int64_t step;
     bool pinnable;            /* a pin may keep the bytes that die */
-    bool leaves_remnant;
+    int64_t remnants;         /* the change of fs_remnants.bytes */
     int64_t retained;         /* the change of fs_snapshot_totals.retained */
     struct runs out;
 };
@@ -159,7 +166,7 @@ static void emit_changed(struct adjust *a, uint64_t lo, uint64_t hi, uint64_t re
     struct fs_loc loc = {.index = a->index, .off = (uint32_t)lo};
     if (now == 0 && a->pinnable && fs__keep_if_pinned(a->fs, loc, (uint32_t)(hi - lo))) now = 1;
     if (now == 0 && a->fs->is_striped && a->fs->is_striped(a->fs->map, a->index)) now = REFERENCE_STRIPE;
-    a->leaves_remnant |= now == REFERENCE_STRIPE;
+    a->remnants += ((now == REFERENCE_STRIPE) - (refs == REFERENCE_STRIPE)) * (int64_t)(hi - lo);
     a->retained += (fs__is_retained(now) - fs__is_retained(refs)) * (int64_t)(hi - lo);
     if ((refs == 0 || now == 0) && a->fs->on_live)
         a->fs->on_live(a->fs->on_live_arg, loc, (uint32_t)(hi - lo), a->step > 0 ? 1 : -1);
@@ -207,6 +214,7 @@ static void release_if_alone(struct fs *fs, uint64_t index, const struct run *x)
     runs_init(&around);
     if (runs_load(fs->map, index, x->lo, x->hi, &around) == 0 && around.n == 1) {
         omap_del(fs->map, fs__key_payload(&k, index, loc.off));
+        fs__remnants_add(fs, -(int64_t)(x->hi - x->lo));
         if (fs->on_live) fs->on_live(fs->on_live_arg, loc, (uint32_t)(x->hi - x->lo), -1);
     }
     runs_free(&around);
@@ -223,7 +231,8 @@ static void adjust(struct fs *fs, struct fs_loc loc, uint32_t len, int64_t step,
     check(runs_load(fs->map, loc.index, a.lo, a.hi, &rows) == 0);
     compute(&a, &rows);
     store(fs->map, loc.index, &rows, &a.out);
-    for (size_t i = 0; a.leaves_remnant && i < a.out.n; i++)
+    if (a.remnants) fs__remnants_add(fs, a.remnants);
+    for (size_t i = 0; a.remnants > 0 && i < a.out.n; i++)
         if (a.out.v[i].refs == REFERENCE_STRIPE) release_if_alone(fs, loc.index, &a.out.v[i]);
     if (a.retained) fs__retained_add(fs->map, a.retained);
     if (a.retained && fs->on_retained)

@@ -16,6 +16,13 @@ struct run {
     uint64_t lo, hi, refs;
 };
 
+static inline uint64_t fs__run_references(const struct run *run)
+{
+    return run->refs % REFERENCE_STRIPE / REFERENCE_SAVED + run->refs % REFERENCE_SAVED;
+}
+
+/* Returns false unless the iterator is at a well-formed payload row. */
+bool fs__run_at(const struct omap_iter *it, uint64_t *index, struct run *run);
 /* 0 or -EUCLEAN. */
 int fs__run_decode(struct slice key, struct slice row, struct run *out);
 

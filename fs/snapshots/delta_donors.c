@@ -118,7 +118,7 @@ void fs__donors_apply(const struct donor_index *index, const struct extent *e, s
 
 static void note_sharing(void *shared, const struct run *run)
 {
-    if (run->refs / REFERENCE_SAVED + run->refs % REFERENCE_SAVED > 1) *(bool *)shared = true;
+    if (fs__run_references(run) > 1) *(bool *)shared = true;
 }
 
 bool fs__extent_is_shared(const struct omap *rows, const struct extent *e)

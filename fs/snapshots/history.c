@@ -70,18 +70,23 @@ static uint32_t newest_showing(const struct fs *fs, struct slice key)
     return fs__snapshot_at_most(fs, bound - 1, &snapshot) && fs__key_get_id(key) < snapshot.next_ino ? snapshot.id : 0;
 }
 
-static void save(struct fs *fs, struct slice key, const struct slice *value, uint32_t id)
+void fs__saved_put(struct omap *map, struct slice key, uint32_t id, const struct slice *value)
 {
     struct saved_key k;
-    struct extent e;
     struct buf row = {0};
-    bool refers = value && has_payload(fs, key, *value, &e);
     if (value) {
         put_u8(&row, 1);
         put_bytes(&row, *value);
     }
-    omap_put(fs->map, fs__saved_key(&k, key, id), buf_slice(&row));
+    omap_put(map, fs__saved_key(&k, key, id), buf_slice(&row));
     buf_free(&row);
+}
+
+static void save(struct fs *fs, struct slice key, const struct slice *value, uint32_t id)
+{
+    struct extent e;
+    bool refers = value && has_payload(fs, key, *value, &e);
+    fs__saved_put(fs->map, key, id, value);
     if (refers) fs__payload_adjust(fs, e.loc, fs__extent_stored(&e), REFERENCE_SAVED);
     fs->freed++;
 }

@@ -44,6 +44,8 @@ struct slice fs__saved_key(struct saved_key *k, struct slice key, uint32_t id);
 bool fs__saved_row(const struct omap_iter *it, struct saved_row *out);
 /* Finds the first saved row of `key` whose id is at least `id`. */
 bool fs__saved_find(const struct omap *map, struct slice key, uint32_t id, struct saved_row *out);
+/* Stores a saved row without changing any reference. `value` is NULL for a row that did not exist. */
+void fs__saved_put(struct omap *map, struct slice key, uint32_t id, const struct slice *value);
 /* Loads an inode as it is in that snapshot. Returns false if it is missing. */
 struct inode;
 bool fs__saved_inode(const struct omap *map, uint64_t ino, uint32_t snapshot, struct inode *out);

@@ -11,13 +11,6 @@ static void seek_run(struct omap_iter *it, const struct omap *map, uint64_t inde
     if (!omap_seek_le(it, map, key) || !fs__key_of(omap_iter_key(it), ROW_PAYLOAD, index)) omap_seek(it, map, key);
 }
 
-static bool run_here(const struct omap_iter *it, uint64_t *index, struct run *run)
-{
-    if (!it->valid || !fs__key_of_kind(omap_iter_key(it), ROW_PAYLOAD)) return false;
-    *index = fs__key_get_id(omap_iter_key(it));
-    return fs__run_decode(omap_iter_key(it), omap_iter_value(it), run) == 0;
-}
-
 bool fs__some_retained(const struct fs *fs, struct fs_extent_at *at, uint32_t max, fs_extent_fn *emit, void *ctx)
 {
     struct omap_iter it;
@@ -25,7 +18,7 @@ bool fs__some_retained(const struct fs *fs, struct fs_extent_at *at, uint32_t ma
     uint64_t index;
     if (fs_snapshot_totals(fs).retained == 0) return false;
     if (!(at->ino & FS_INO_RETAINED)) *at = (struct fs_extent_at){.ino = FS_INO_RETAINED};
-    for (seek_run(&it, fs->map, at->ino & ~FS_INO_RETAINED, at->off); run_here(&it, &index, &run); omap_next(&it)) {
+    for (seek_run(&it, fs->map, at->ino & ~FS_INO_RETAINED, at->off); fs__run_at(&it, &index, &run); omap_next(&it)) {
         if (at->ino != (FS_INO_RETAINED | index)) *at = (struct fs_extent_at){.ino = FS_INO_RETAINED | index};
         if (run.hi <= at->off) continue;
         if (max-- == 0) return true;

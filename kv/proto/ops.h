@@ -171,6 +171,8 @@ enum kv_contents {
       A_INO | A_NAME | A_OFF | A_OFF2 | A_INO2 | A_NAME2 | A_FLAGS, 0) \
     /* See fs_rewrite(). OFF2 is the fingerprint. */ \
     X(REWRITE, 116, CHANGE, 0_2, ADMIN, LEADER, NEVER, NONE, STORED, A_INO | A_OFF | A_OFF2 | A_DATA, 0) \
+    /* See fs_move(). NAME2 is the plan. */ \
+    X(MOVE, 117, CHANGE, 0_11, ADMIN, LEADER, NEVER, NONE, STORED, A_NAME2 | A_DATA, 0) \
     \
     /* -- Compression (fs/data/pack.h). -- */ \
     /* MODE is 1 for on, and 0 for off. */ \

@@ -103,7 +103,8 @@ static void release(struct kv_server *s, struct kv__waiter *w)
     if (w->cas) kv__query_drop(w->cas);
     else if (w->conn) kv__conn_end(w->conn, w->bytes);
     else if (w->code == KV_REPACK && w->id) kv__repack_finished(kv__query_repacks(s), w->id);
-    else if (kv_is_rewrite(w->code)) kv__defrag_finished(s);
+    else if (kv_is_rewrite(w->code)) kv__defrag_finished(s, kv__query_count(s));
+    else if (w->code == KV_MOVE) kv__reclaim_finished(kv__defrag_reclaim(s));
     else if (w->code == KV_SESSION_EXPIRE && w->id) s->batches->ends--;
     else if (w->code == KV_SESSION_EXPIRE) s->batches->sweeping = false;
     else kv__place_finished(s->place, w->code);

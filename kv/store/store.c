@@ -25,6 +25,7 @@
 #include "kv/store/standbys/standby.h"
 #include "kv/store/identities/tokens.h"
 #include "kv/store/data/wrote.h"
+#include "fs/data/remnant.h"
 
 #include <stdlib.h>
 
@@ -410,6 +411,10 @@ static int apply_record(struct kv__store *st, const struct kv__record *rec, uint
     case KV_REWRITE:
     case KV_REPACK:
         rewrite(st, &op, index, entry);
+        no_answer(st, pos, KV__SILENT);
+        return 0;
+    case KV_MOVE:
+        if (op.data.n) fs_move(&st->fs, op.name2, (struct fs_loc){index, (uint32_t)(op.data.p - entry)}, (uint32_t)op.data.n);
         no_answer(st, pos, KV__SILENT);
         return 0;
     case KV_SNAPSHOT_DUE:

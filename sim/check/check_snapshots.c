@@ -2,9 +2,12 @@
  *
  * The comparison runs on the reference store. Its digest is compared with that of every server, so the result holds for
  * the servers too, whatever restarts and installations they went through. */
+#include "fs/data/extent.h"
+#include "fs/data/remnant.h"
 #include "fs/snapshots/hidden.h"
 #include "fs/snapshots/history.h"
 #include "fs/inode.h"
+#include "sim/check/check_log.h"
 #include "sim/check/witness.h"
 
 struct oracle {
@@ -16,6 +19,26 @@ static bool same_row(const struct omap_iter *seen, const struct omap_iter *expec
 {
     return seen->valid && slice_eq(omap_iter_key(seen), omap_iter_key(expected)) &&
            slice_eq(omap_iter_value(seen), omap_iter_value(expected));
+}
+
+static struct slice stored_bytes(const struct witness *w, const struct extent *e)
+{
+    const struct blob *entry = sim_applied_at(w->cluster->checks, e->loc.index)->data;
+    return slice_sub(blob_slice(entry), e->loc.off, fs__extent_stored(e));
+}
+
+/* A move (fs/data/remnant.h) gives an extent a later address that has the same bytes. */
+static bool is_moved(const struct witness *w, const struct omap_iter *seen, const struct omap_iter *expected)
+{
+    struct extent now, then;
+    const struct slice key = omap_iter_key(seen);
+    if (key.p[0] != ROW_EXTENT || !slice_eq(key, omap_iter_key(expected))) return false;
+    if (fs__extent_decode(key, omap_iter_value(seen), &now) || fs__extent_decode(key, omap_iter_value(expected), &then))
+        return false;
+    if ((now.pack.sizes || then.pack.sizes) && !fs_pack_same_blocks(&now.pack, &then.pack)) return false;
+    return fs__extent_in_log(&then) && now.loc.index > then.loc.index && now.len == then.len &&
+           now.loc.index <= fs_remnants(&w->store->fs).moved_index &&
+           slice_eq(stored_bytes(w, &now), stored_bytes(w, &then));
 }
 
 /* No path of the snapshot leads to these rows, so it need not keep them. */
@@ -37,13 +60,15 @@ static bool skip_hidden(const struct oracle *oracle, struct omap_iter *it, int k
     return false;
 }
 
-static bool same_rows(const struct omap *view, const struct oracle *oracle, int kind, uint64_t id)
+static bool same_rows(const struct witness *w, const struct omap *view, const struct oracle *oracle, int kind,
+                      uint64_t id)
 {
     struct omap_iter seen, expected;
     fs__seek_rows(&seen, view, kind, id);
     fs__seek_rows(&expected, oracle->root, kind, id);
     for (; skip_hidden(oracle, &expected, kind, id); omap_next(&seen), omap_next(&expected))
-        if (!skip_hidden(oracle, &seen, kind, id) || !same_row(&seen, &expected)) return false;
+        if (!skip_hidden(oracle, &seen, kind, id) || !(same_row(&seen, &expected) || is_moved(w, &seen, &expected)))
+            return false;
     return !skip_hidden(oracle, &seen, kind, id);
 }
 
@@ -76,7 +101,7 @@ static void compare(struct witness *w, const struct oracle *oracle, const struct
                           min_u64(next_with_row(w->store->map, false, kinds[i], ino),
                                   next_with_row(w->store->map, true, kinds[i], ino)));
             if (ino > snapshot->next_ino) break;
-            same = same_rows(view.map, oracle, kinds[i], ino);
+            same = same_rows(w, view.map, oracle, kinds[i], ino);
         }
     }
     fs_view_close(&view);
@@ -117,7 +142,7 @@ void sim__snapshots_follow(struct witness *w)
 /* fs_check() verifies these rows. An open pin takes over the references that a snapshot gives up. */
 static bool is_accounting(struct slice key)
 {
-    return key.p[0] == ROW_PAYLOAD || key.p[0] == ROW_COUNTERS || key.p[0] == ROW_PINNED;
+    return key.p[0] == ROW_PAYLOAD || key.p[0] == ROW_COUNTERS || key.p[0] == ROW_PINNED || key.p[0] == ROW_REMNANTS;
 }
 
 static bool is_unaffected(struct slice key)

@@ -42,6 +42,8 @@ test('sim-mounts', executable('test_sim_mounts', 'test_sim_mounts.c', dependenci
   suite: ['sim', 'slow'], timeout: 900)
 test('sim-defrag', executable('test_sim_defrag', 'test_sim_defrag.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
   suite: 'heavy', timeout: 600)
+test('sim-reclaim', executable('test_sim_reclaim', 'test_sim_reclaim.c', dependencies: [sim_cluster_dep, cmocka]),
+  suite: 'optimized', timeout: 600)
 test('sim-reserve', executable('test_sim_reserve', 'test_sim_reserve.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
   suite: 'unit', timeout: 600)
 test('sim-refusals', executable('test_sim_refusals', 'test_sim_refusals.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),

@@ -46,6 +46,7 @@ struct kv__defrag {
     bool rewriting;
     uint64_t started;
     struct kv__rewrite rewrite;
+    struct kv__reclaim *reclaim;
 };
 
 static bool is_enabled(const struct kv_server *s)
@@ -108,15 +109,18 @@ static bool next_file(struct kv_server *s)
 
 /* ---- rewriting one run ---- */
 
-void kv__defrag_finished(struct kv_server *s)
+static void rest(struct kv_server *s, bool busy)
 {
-    struct kv__defrag *d = s->defrag;
-    uint64_t activity = s->store->local.applied + kv__query_count(s);
-    bool busy = activity > d->activity + 1; /* The rewrite is an entry itself. */
-    uint64_t rest = (clock_now(s->clock) - d->started) * (busy ? BUSY_REST_FACTOR : 1);
-    d->activity = activity;
-    d->rewriting = false;
-    continue_in(s, max_u64(PAUSE_NS, min_u64(rest, REST_NS_MAX)));
+    uint64_t ns = (clock_now(s->clock) - s->defrag->started) * (busy ? BUSY_REST_FACTOR : 1);
+    s->defrag->rewriting = false;
+    continue_in(s, max_u64(PAUSE_NS, min_u64(ns, REST_NS_MAX)));
+}
+
+void kv__defrag_finished(struct kv_server *s, uint64_t queries)
+{
+    uint64_t activity = s->store->local.applied + queries;
+    rest(s, activity > s->defrag->activity + 1); /* The rewrite is an entry itself. */
+    s->defrag->activity = activity;
 }
 
 /* A run with lost data is left alone. One whose data is on an unreachable member is tried again. */
@@ -127,7 +131,7 @@ static void propose(struct kv__rewrite *rewrite, const struct kv_op *op)
     if (!rewrite->err && is_enabled(s))
         kv__propose_own(s, op);
     else
-        kv__defrag_finished(s);
+        rest(s, true);
 }
 
 static void start_rewrite(struct kv_server *s, enum kv_code code, const struct fs_run *run)
@@ -252,10 +256,8 @@ static void check_reach(void *reach, const struct fs_piece *piece)
     if (r->cut_off || piece->kind != FS_PIECE_LOG || (r->band.first <= index && index <= r->band.last)) return;
     struct band band;
     if (!kv__band_from(r->server->store->map, index, &band) || band.first > index) return;
-    struct band_members copies = band_copies(&band);
     r->band = band;
-    r->cut_off = band.keepers.n > 0;
-    for (uint32_t i = 0; i < copies.n; i++) r->cut_off &= !kv__member_is_reachable(r->server, copies.ids[i]);
+    r->cut_off = !kv__band_is_reachable(r->server, &band);
 }
 
 /* Trying to read such a run would fetch its other parts in vain, on every pass. */
@@ -272,10 +274,7 @@ static bool is_cut_off(struct kv_server *s, uint64_t ino, const struct fs_run *r
 static void track_full_members(struct kv_server *s)
 {
     struct kv__defrag *d = s->defrag;
-    struct raft_member members[RAFT_PEERS_MAX];
-    struct band_members full = {0};
-    for (uint32_t i = node_members(s->node, members); i-- > 0;)
-        if (kv__member_may_be_full(s, members[i].id)) band_add(&full, members[i].id);
+    const struct band_members full = kv__members_full(s);
     if (band_same(&full, &d->full)) return;
     d->full = full;
     d->full_since = full.n ? s->store->local.applied : 0;
@@ -353,6 +352,7 @@ static void step(struct timer *timer)
 void kv__defrag_tick(struct kv_server *s)
 {
     struct kv__defrag *d = s->defrag;
+    kv__reclaim_tick(d->reclaim);
     if (!is_enabled(s)) return;
     track_full_members(s);
     if (++d->ticks % PERIOD_TICKS && !is_eager(s)) return;
@@ -384,8 +384,11 @@ void kv__defrag_tick(struct kv_server *s)
 uint64_t kv__defrag_pending(const struct kv_server *s)
 {
     const struct kv__defrag *d = s->defrag;
-    return is_enabled(s) ? omap_count(d->queue) + (d->at.ino || d->scan_from || d->scan_wanted) : 0;
+    const uint64_t files = omap_count(d->queue) + (d->at.ino || d->scan_from || d->scan_wanted);
+    return (is_enabled(s) ? files : 0) + kv__reclaim_pending(d->reclaim);
 }
+
+struct kv__reclaim *kv__defrag_reclaim(const struct kv_server *s) { return s->defrag->reclaim; }
 
 bool kv__defrag_is_reading(const struct kv_server *s) { return s->defrag->rewrite.reading > 0; }
 
@@ -399,6 +402,7 @@ void kv__defrag_reset(struct kv_server *s)
     d->queue = omap_new();
     d->queued_last = d->queue_from = d->scan_from = d->full_since = d->at.ino = 0;
     d->full.n = 0;
+    kv__reclaim_reset(d->reclaim);
     d->sampled = s->store->local.applied;
     d->scan_wanted = true;
 }
@@ -408,6 +412,7 @@ void kv__defrag_init(struct kv_server *s)
     s->defrag = xcalloc(1, sizeof *s->defrag);
     s->defrag->timer = (struct timer){.fire = step, .arg = s};
     s->defrag->postponed = omap_new();
+    s->defrag->reclaim = kv__reclaim_new(s);
     s->store->fs.on_fragment = enqueue;
     s->store->fs.on_fragment_arg = s;
     kv__defrag_reset(s);
@@ -417,6 +422,7 @@ void kv__defrag_free(struct kv_server *s)
 {
     clock_disarm(s->clock, &s->defrag->timer);
     kv__rewrite_free(&s->defrag->rewrite);
+    kv__reclaim_free(s->defrag->reclaim);
     omap_free(s->defrag->queue);
     omap_free(s->defrag->postponed);
     free(s->defrag);

@@ -6,17 +6,18 @@
 #ifndef QFS_KV_SERVER_DEFRAG_H
 #define QFS_KV_SERVER_DEFRAG_H
 
-#include "kv/kv.h"
+#include "kv/server/data/reclaim.h"
 
 void kv__defrag_init(struct kv_server *s);
 void kv__defrag_free(struct kv_server *s);
 /* Called when leadership is won or lost. */
 void kv__defrag_reset(struct kv_server *s);
 void kv__defrag_tick(struct kv_server *s);
-/* Called when the proposed REWRITE has been applied or abandoned. */
-void kv__defrag_finished(struct kv_server *s);
+/* Called when the proposed REWRITE has been applied or abandoned. `queries` is kv__query_count(). */
+void kv__defrag_finished(struct kv_server *s, uint64_t queries);
 /* Returns the number of files that wait to be examined. An unfinished scan of all files counts as one. */
 uint64_t kv__defrag_pending(const struct kv_server *s);
+struct kv__reclaim *kv__defrag_reclaim(const struct kv_server *s);
 bool kv__defrag_is_reading(const struct kv_server *s);
 bool kv__defrag_is_rewriting(const struct kv_server *s);
 

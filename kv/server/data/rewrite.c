@@ -5,6 +5,7 @@
 
 #include "fs/accounts/account.h"
 #include "fs/data/padding.h"
+#include "fs/data/remnant.h"
 #include "kv/proto/packed.h"
 #include "kv/server/data/unpack.h"
 #include "kv/server/space/quotas.h"
@@ -94,6 +95,18 @@ void kv__rewrite_start(struct kv__rewrite *rewrite, uint64_t ino, uint64_t off, 
     read_more(rewrite);
 }
 
+static void append_piece(void *result, const struct fs_piece *piece) { kv__result_append(result, piece); }
+
+void kv__rewrite_start_move(struct kv__rewrite *rewrite, struct slice plan)
+{
+    check(rewrite->code == KV_MOVE && !rewrite->packs && !rewrite->issued);
+    list_init(&rewrite->unpackings);
+    rewrite->op = (struct kv_op){.code = KV_MOVE, .name2 = plan};
+    fs_move_pieces(plan, append_piece, &rewrite->contents);
+    check(rewrite->contents.data.n <= KV_DATA_MAX);
+    read_more(rewrite);
+}
+
 /* ---- space ---- */
 
 static uint64_t left_to_clients(struct kv_server *s)
@@ -144,4 +157,21 @@ bool kv__member_may_be_full(struct kv_server *s, uint64_t id)
     if (!report) return true;
     struct shortage shortage = shortage_of(report, node_room_step(s->node), 0);
     return !report->witness && shortage.level >= SHORTAGE_FULL && shortage_is_imposed(shortage);
+}
+
+struct band_members kv__members_full(struct kv_server *s)
+{
+    struct raft_member members[RAFT_PEERS_MAX];
+    struct band_members full = {0};
+    for (uint32_t i = node_members(s->node, members); i-- > 0;)
+        if (kv__member_may_be_full(s, members[i].id)) band_add(&full, members[i].id);
+    return full;
+}
+
+bool kv__band_is_reachable(struct kv_server *s, const struct band *b)
+{
+    struct band_members members = band_copies(b);
+    for (uint32_t i = members.n; i-- > 0;)
+        if (!kv__member_is_reachable(s, members.ids[i])) band_remove(&members, members.ids[i]);
+    return !b->keepers.n || band_copies_among(b, &members);
 }

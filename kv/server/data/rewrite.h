@@ -1,4 +1,4 @@
-/* rewrite.h - what defrag.c and repack.c share: making the new copy of a range, and deciding whether it fits. */
+/* rewrite.h - makes the new copy of a range for defrag.c, repack.c and reclaim.c, and decides whether it fits. */
 #ifndef QFS_KV_SERVER_REWRITE_H
 #define QFS_KV_SERVER_REWRITE_H
 
@@ -6,7 +6,7 @@
 
 struct kv__rewrite {
     struct kv_server *server;
-    enum kv_code code; /* REWRITE or REPACK */
+    enum kv_code code; /* REWRITE, REPACK or MOVE */
     bool packs;
     /* Gets the operation, which is valid only during the call, and only if `err` is 0. It must not free this struct. */
     void (*ready)(struct kv__rewrite *rewrite, const struct kv_op *op);
@@ -23,6 +23,8 @@ struct kv__rewrite {
 
 /* Reads the range and calls `ready`, perhaps before it returns. */
 void kv__rewrite_start(struct kv__rewrite *rewrite, uint64_t ino, uint64_t off, uint32_t len);
+/* The same for the plan of a move (fs/data/remnant.h), which it borrows. */
+void kv__rewrite_start_move(struct kv__rewrite *rewrite, struct slice plan);
 /* Is needed only if the node has stopped before `ready` was called. */
 void kv__rewrite_free(struct kv__rewrite *rewrite);
 
@@ -37,5 +39,8 @@ bool kv__rewrite_meets_backup(const struct kv_server *s);
 bool kv__member_is_reachable(struct kv_server *s, uint64_t id);
 /* A member that is off counts as it last reported, and as full if this process has never heard from it. */
 bool kv__member_may_be_full(struct kv_server *s, uint64_t id);
+struct band_members kv__members_full(struct kv_server *s); /* those that may be */
+/* Returns whether the reachable members have a copy of the band, or enough columns. */
+bool kv__band_is_reachable(struct kv_server *s, const struct band *b);
 
 #endif

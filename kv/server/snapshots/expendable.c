@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "fs/data/remnant.h"
 #include "kv/store/snapshots/named.h"
 #include "kv/store/standbys/site.h"
 #include "kv/store/store.h"
@@ -70,6 +71,7 @@ static void on_retained(void *arg, uint64_t index, int64_t bytes, bool swept)
 {
     struct kv__expendable *x = arg;
     x->retained += (uint64_t)bytes;
+    if (!swept && index > x->protected_index && index <= fs_remnants(&x->store->fs).moved_index) x->due_at = 0;
     if (x->store->fs.newest.id > x->rules.last_id) follow_rules(x);
     if (swept || index > x->protected_index) return;
     if (bytes > 0)

@@ -4,6 +4,7 @@
  * less for logs that its commit does not need. A single deadline would either delay a certain refusal, or refuse
  * writes while a slow member is still settling data. */
 #include "kv/proto/quota.h"
+#include "kv/server/data/defrag.h"
 #include "kv/server/space/memory.h"
 #include "kv/server/space/quotas.h"
 #include "kv/server/leases/resends.h"
@@ -244,7 +245,8 @@ static int admit_to_disks(struct applicant *a)
     /* The deletion of a snapshot starts the wait again, or it could be in vain for a change that has waited long. */
     bool patient = time_waited(a) < REUSE_NS || a->now < kv__snapshots_reclaim_until(s);
     bool has_room = lack.has_margin && may_expire && !balance.placing;
-    bool reuses = (died >= useful || has_room || fs_unswept(fs)) && patient;
+    bool frees = fs_unswept(fs) || kv__reclaim_may_free(kv__defrag_reclaim(s), useful);
+    bool reuses = (died >= useful || has_room || frees) && patient;
     if (!releases && !reuses && !snapshots) return -ENOSPC;
     if (kv__trial(s->store, a->session, a->op) != 0) return -ENOSPC; /* It would fail even with the space. */
     int verdict = releases ? await_release(a) : 0;
@@ -252,7 +254,7 @@ static int admit_to_disks(struct applicant *a)
     if (snapshots && balance.provisional) return KV__ADMIT_WAIT;
     /* Once new data has taken most of the space of the dead data, a wait for the rest would only stall the writer. */
     bool is_reused = died < node_room_step(s->node) || s->admission->unused_bytes < died / 2;
-    bool proven = snapshots && balance.size && !lack.has_margin && is_reused && !fs_unswept(fs);
+    bool proven = snapshots && balance.size && !lack.has_margin && is_reused && !frees;
     bool expires = may_expire && (proven || !reuses) && kv__snapshots_make_space(s, useful, proven);
     return expires || reuses ? KV__ADMIT_WAIT : -ENOSPC;
 }

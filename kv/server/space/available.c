@@ -1,6 +1,7 @@
 /* available.c - see available.h. */
 #include "kv/server/space/available.h"
 
+#include "kv/server/data/defrag.h"
 #include "kv/server/snapshots/snapshots.h"
 #include "kv/server/space/memory.h"
 #include "kv/server/space/space.h"
@@ -16,6 +17,7 @@ struct kv__available kv__available(struct kv_server *s)
     uint64_t returning;
     bool is_counted = kv__orphans_abandoned(s, snapshots.protected_index, &returning);
     returning += fs_pinned_bytes(&s->store->fs);
+    returning += kv__reclaim_expected(kv__defrag_reclaim(s));
     uint64_t bytes = budget_offer(&lasting, returning + snapshots.bytes);
     uint64_t size = lasting.size ? lasting.size : kv__space_statfs(s).total;
     return (struct kv__available){.df = {.total = lasting.bounded ? max_u64(size, bytes) : size, .avail = bytes},

@@ -4,6 +4,7 @@
  * therefore counts the data that the cluster would keep, and ignores every state that ends by itself:
  *
  * - data that is dead but not compacted yet, changes in flight, and write-back credit (kv/space/budget.h)
+ * - the unused parts of coded ranges (kv/server/data/reclaim.h)
  * - the absence of a member that has not been given up (kv/space/absence.h)
  * - data that only a running backup, an absent mount (orphans.h) or expendable snapshots (expendable.h) keep
  *

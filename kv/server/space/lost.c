@@ -118,6 +118,17 @@ bool kv__lost_invalid_block(const struct kv_server *s, uint64_t number, struct n
     return number < s->lost->ninvalid;
 }
 
+uint64_t kv__lost_by_members(const struct kv_server *s)
+{
+    struct node_seat seats[RAFT_PEERS_MAX];
+    uint64_t bytes = 0;
+    for (uint32_t i = node_seats(s->node, seats); i-- > 0;) {
+        const struct node_report *report = node_member_report(s->node, seats[i].id);
+        if (report) bytes += report->lost_bytes;
+    }
+    return bytes;
+}
+
 static bool has_losses(const struct kv_server *s)
 {
     return s->lost->ninvalid || node_next_lost(s->node, &(struct node_range){0}, UINT64_MAX);

@@ -16,5 +16,7 @@ int kv__lost_finish_piece(struct kv_server *s, const struct kv__result *res, uin
 bool kv__lost_invalid_block(const struct kv_server *s, uint64_t number, struct node_range *out);
 uint32_t kv__lost_count(const struct kv_server *s);
 void kv__lost_status(struct kv_server *s, struct buf *out);
+/* Returns the sum of the lost bytes that the reachable members report. */
+uint64_t kv__lost_by_members(const struct kv_server *s);
 
 #endif

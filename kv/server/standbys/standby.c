@@ -34,21 +34,14 @@ struct damage_list {
     struct buf *out;
 };
 
-static uint64_t lost_by_members(struct node *node)
-{
-    struct node_seat seats[RAFT_PEERS_MAX];
-    uint64_t bytes = 0;
-    for (uint32_t i = node_seats(node, seats); i-- > 0;) {
-        const struct node_report *report = node_member_report(node, seats[i].id);
-        if (report) bytes += report->lost_bytes;
-    }
-    return bytes;
-}
+static bool has_columns(const struct band *b) { return b->code.k || b->kept_code.k; }
 
-/* A leader that does not hold a band learns of its lost ranges only by reading them. */
+/* A leader that does not hold all of a band learns of its lost ranges only by reading them. */
 static bool is_suspect(const struct kv_server *s, const struct band *b)
 {
-    return !band_wanted_by(b, s->config.node.id) && band_copies(b).n <= b->excused.n;
+    const struct band_members copies = band_copies(b);
+    if (has_columns(b)) return b->excused.n || !band_copies_among(b, &copies);
+    return !band_wanted_by(b, s->config.node.id) && copies.n <= b->excused.n;
 }
 
 struct write_end {
@@ -109,10 +102,17 @@ static bool list_damage(void *ctx, uint64_t ino, const struct fs_piece *extent)
     const uint64_t end = (uint64_t)loc.off + fs_piece_stored(extent).bytes;
     size_t before = list->out->n;
     struct fs_piece lost;
+    struct band b;
     if (extent->pack.sizes && !list->with_blocks) return true;
     for (struct node_range r = {loc.index, loc.off, 0};
-         node_next_lost(list->server->node, &r, loc.index) && r.off < end;)
+         node_next_lost(list->server->node, &r, loc.index) && r.off < end;) {
+        /* The leader does not know what the other columns lack. Each holder takes only that from a supply. */
+        if (kv__band_from(list->server->store->map, loc.index, &b) && has_columns(&b)) {
+            list_lost(list, ino, extent);
+            break;
+        }
         if (fs_piece_within(extent, r.off, (uint64_t)r.off + r.n, &lost)) list_lost(list, ino, &lost);
+    }
     if (list->with_suspects && list->out->n == before)
         list_suspects(list, ino, extent->file_off, loc.index, extent->len);
     return list->out->n < DAMAGE_PAGE_BYTES;
@@ -120,7 +120,7 @@ static bool list_damage(void *ctx, uint64_t ino, const struct fs_piece *extent)
 
 static uint64_t digest_of_losses(const struct kv_server *s)
 {
-    uint64_t digest = 0, lost = lost_by_members(s->node);
+    uint64_t digest = 0, lost = kv__lost_by_members(s);
     for (struct node_range r = {0}; node_next_lost(s->node, &r, UINT64_MAX);) digest = hash64(digest, &r, sizeof r) | 1;
     for (struct band b = {0}; lost && kv__band_from(s->store->map, b.last + 1, &b);)
         if (is_suspect(s, &b)) digest = hash64(digest + lost, &b.last, sizeof b.last) | 1;
@@ -133,7 +133,7 @@ static bool has_unreadable_data(const struct kv_server *s)
     struct kv_copies_status copies = {0};
     if (s->leading) kv__place_status(s->place, &copies);
     if (kv__lost_count(s) || (copies.placing && !copies.reports_pending && copies.bytes_by_copies[0])) return true;
-    bool others_have_losses = lost_by_members(s->node) > 0;
+    bool others_have_losses = kv__lost_by_members(s) > 0;
     for (struct band b = {0}; others_have_losses && kv__band_from(s->store->map, b.last + 1, &b);)
         if (is_suspect(s, &b)) return true;
     return false;
@@ -150,7 +150,7 @@ void kv__standby_damage(const struct kv_server *s, const struct kv_op *op, struc
         res->reply.data = buf_slice(&res->data);
         return;
     }
-    struct damage_list list = {s, op->off2, lost_by_members(s->node) > 0, op->code == KV_STANDBY_LOSSES, &res->data};
+    struct damage_list list = {s, op->off2, kv__lost_by_members(s) > 0, op->code == KV_STANDBY_LOSSES, &res->data};
     res->reply.status = fs_delta_extents(&s->store->fs, op->off2, &at, list_damage, &list);
     put_damage(&list, at.ino, &(struct fs_piece){.file_off = at.off});
     res->reply.data = buf_slice(&res->data);

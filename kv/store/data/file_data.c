@@ -70,6 +70,7 @@ void kv__batch_file_data(struct slice batch, thin_omit_fn *omit, void *ctx)
         if (op.code == KV_ENTRY_CHANGE) search_entries(&f, op.data);
         if (op.code == KV_LEASE_STREAM) search_stream(&f, op.data);
         if (op.code == KV_STANDBY_IMPORT) search_import(&f, &op);
+        if (op.code == KV_MOVE) report_extent(&f, op.data);
         report(&f, op.code, op.data);
     }
 }

@@ -66,6 +66,7 @@ static void on_outcome(void *model, uint32_t pos, enum kv__outcome what, enum kv
     for (uint32_t id = m->store->fs.newest.id; !m->trees[id]; id--) m->trees[id] = omap_snapshot(m->trees[0]);
     if (kv_op_decode(record->op, &op)) return;
     m->has_moved |= kv_is_rewrite(op.code) || kv_kind_of(op.code) == KV_KIND_FILE_CHANGE || laws_model_covers(op.name);
+    m->has_moved |= op.code == KV_MOVE;
     if (what != KV__ANSWER || reply->status < 0 || !record->session) return;
     if (record->session == m->session && record->seq <= m->seq) return;
     m->session = record->session;

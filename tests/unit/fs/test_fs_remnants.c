@@ -169,11 +169,141 @@ static void test_the_check_finds_a_misplaced_remnant(void **state)
     world_free(w);
 }
 
+/* ---- moves ---- */
+
+struct mover {
+    struct world *world;
+    struct fs_remnant_survey *survey;
+    struct buf plan, data;
+};
+
+static bool wants_all(void *ctx, struct fs_remnant_range range) { return true; }
+
+static void read_piece(void *mover, const struct fs_piece *piece)
+{
+    struct mover *m = mover;
+    const uint8_t gap[FS_MOVE_GAP] = {0};
+    const uint8_t *entry = m->world->log[piece->loc.index].bytes;
+    buf_append(&m->data, piece->kind == FS_PIECE_LOG ? entry + piece->loc.off : gap, piece->len);
+}
+
+static enum fs_survey_result plan_move(struct mover *m)
+{
+    struct fs_remnant_range range;
+    if (!m->survey) m->survey = fs_remnant_survey_new(wants_all, NULL);
+    const enum fs_survey_result result = fs_remnant_survey_step(m->survey, &m->world->fs, &range, &m->plan);
+    if (result == FS_SURVEY_PLANNED) fs_move_pieces(buf_slice(&m->plan), read_piece, m);
+    if (result != FS_SURVEY_DONE) return result;
+    fs_remnant_survey_free(m->survey);
+    m->survey = NULL;
+    return result;
+}
+
+static void apply_move(struct mover *m)
+{
+    if (!m->data.n) return;
+    const struct fs_loc to = world_log(m->world, buf_slice(&m->data));
+    assert_int_equal(fs_move(&m->world->fs, buf_slice(&m->plan), to, (uint32_t)m->data.n - 1), -EINVAL);
+    assert_int_equal(fs_move(&m->world->fs, buf_slice(&m->plan), to, (uint32_t)m->data.n), 0);
+    buf_free(&m->plan);
+    buf_free(&m->data);
+}
+
+static void finish_survey(struct mover *m)
+{
+    for (apply_move(m); plan_move(m) != FS_SURVEY_DONE;) apply_move(m);
+}
+
+static void read_trees(const struct world *w, struct buf *out)
+{
+    struct fs_view view;
+    world_dump(w, &w->fs, out);
+    for (struct fs_snapshot s = {0}; fs_snapshot_next(&w->fs, s.id, &s); fs_view_close(&view)) {
+        fs_view_open(&view, &w->fs, &s, NULL);
+        world_dump(w, &(struct fs){.map = view.map}, out);
+    }
+}
+
+static void expect_same_trees(const struct world *w, const struct world *plain)
+{
+    struct buf found = {0}, expected = {0};
+    read_trees(w, &found);
+    read_trees(plain, &expected);
+    assert_true(slice_eq(buf_slice(&found), buf_slice(&expected)));
+    buf_free(&found);
+    buf_free(&expected);
+}
+
+static void settle(struct world *w)
+{
+    fs_unpin(&w->fs, 1);
+    while (fs_unswept(&w->fs)) fs_sweep(&w->fs);
+}
+
+/* With `is_late`, changes also come between a plan and its move, which may end some sharing. */
+static void move_among_changes(uint64_t seed, bool is_late)
+{
+    struct world *w = new_world(true), *plain = new_world(false);
+    struct mover m = {.world = w};
+    for (uint64_t step = 0; step < 150; step++) {
+        struct prng rng;
+        prng_seed(&rng, seed << 32 | step);
+        if (prng_chance(&rng, 20)) striped_below = w->entries;
+        if (!m.data.n) plan_move(&m);
+        if (!is_late || prng_chance(&rng, 30)) apply_move(&m);
+        change(w, rng);
+        change(plain, rng);
+        assert_false(world_damaged(w));
+        if (step % 10 == 0) expect_same_trees(w, plain);
+    }
+    settle(w);
+    settle(plain);
+    finish_survey(&m);
+    finish_survey(&m);
+    world_check(w);
+    expect_same_trees(w, plain);
+    assert_true(fs_remnants(&w->fs).moved_index > 0);
+    assert_int_equal(world_remnants(w), 0);
+    if (!is_late) assert_int_equal(w->live_bytes, plain->live_bytes);
+    world_free(w);
+    world_free(plain);
+}
+
+static void test_moves_free_every_remnant_and_keep_all_sharing(void **state)
+{
+    for (uint64_t seed = 0; seed < 20; seed++) move_among_changes(seed, false);
+}
+
+static void test_an_outdated_plan_changes_no_contents(void **state)
+{
+    for (uint64_t seed = 0; seed < 20; seed++) move_among_changes(seed, true);
+}
+
+static void test_very_many_clones_take_several_moves(void **state)
+{
+    enum { MOVES = 3, KEPT = 1000 };
+    static const uint8_t data[SPAN] = {1};
+    struct world *w = new_world(true);
+    assert_int_equal(world_write(w, files[0], 0, data, SPAN), 0);
+    striped_below = w->entries;
+    for (uint64_t i = 0; i < MOVES * FS_MOVE_EXTENTS - 1; i++)
+        assert_int_equal(fs_copy_range(&w->fs, &w->ctx, files[0], 0, files[1], i * PAGE, KEPT, NULL), KEPT);
+    assert_int_equal(fs_unlink(&w->fs, &w->ctx, FS_ROOT_INO, S("a"), false), 0);
+    settle(w);
+    for (unsigned i = 0; i < MOVES; i++) finish_survey(&(struct mover){.world = w});
+    assert_int_equal(w->live_bytes, MOVES * KEPT);
+    world_check(w);
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_striped_range_keeps_its_bounds_until_it_dies),
         cmocka_unit_test(test_the_check_finds_a_misplaced_remnant),
+        cmocka_unit_test(test_moves_free_every_remnant_and_keep_all_sharing),
+        cmocka_unit_test(test_an_outdated_plan_changes_no_contents),
+        cmocka_unit_test(test_very_many_clones_take_several_moves),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
