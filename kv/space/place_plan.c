@@ -556,6 +556,20 @@ static bool narrow(struct plan *p, struct recoding *r, const struct plan_band *b
     return true;
 }
 
+/* After a recovery, the members may be too few for a band's code, so that it could never be assigned again. As copies
+ * it counts once `recover --copy-to` has completed it. Until then its holders are excused, which keeps all columns. */
+static void abandon_code(struct plan *p, const struct plan_band *b)
+{
+    plan_set holders = 0;
+    if (plan_count(p->budget.eligible) >= b->kept_k || is_served_by(b, p->budget.all)) return;
+    if (!b->departed || (b->k && plan_count(b->holders) >= b->k) || !can_act(p) || is_taken(p, b)) return;
+    plan_for_each(m, p->budget.eligible & p->budget.reachable)
+    {
+        if (budget_usable(&p->budget, m) >= p->band_total) holders |= plan_one(m);
+    }
+    if (holders) act(p, b->first, b->last, holders, 0);
+}
+
 static bool needs_mending(const struct plan *p, const struct plan_band *b)
 {
     return b->bytes && !plan_recodes(b) && !is_sound(p, b);
@@ -568,6 +582,7 @@ static void mend_all(struct plan *p, struct recoding *r)
     for (const struct plan_band *b = p->in->bands; b < end; b++) {
         if (b->bytes && !b->settled) note_unsettled(p, b);
         if (b->bytes && plan_recodes(b)) watch_recoding(p, b);
+        if (b->bytes) abandon_code(p, b);
         if (needs_mending(p, b)) urgencies |= plan_one(urgency_of(p, b));
     }
     plan_for_each(urgency, urgencies)
