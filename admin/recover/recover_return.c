@@ -127,6 +127,14 @@ static int add_source(struct recover_data *d, const struct survivor *s)
     return EXIT_OK;
 }
 
+/* It will commit its whole log, including the record of a recovery after which it has not run yet. */
+static bool is_only_voter(const struct survivor *s)
+{
+    for (uint32_t i = 0; i < s->members.n; i++)
+        if ((s->members.m[i].id == survivor_id(s)) != (s->members.seat[i] == RAFT_VOTING)) return false;
+    return !s->members.joint && raft_members_find(&s->members, survivor_id(s)) >= 0;
+}
+
 int recover_copy_to_first(struct survivors *all, bool yes)
 {
     struct recover_data d = {.target = all->v, .gathers = true};
@@ -134,7 +142,7 @@ int recover_copy_to_first(struct survivors *all, bool yes)
     if (!survivor_is_usable(d.target))
         return fail(EXIT_FAILED, "--copy-to needs the directory of a working member, which %s is not", dir);
     for (uint32_t i = 0; i < d.target->members.n; i++) band_add(&d.members, d.target->members.m[i].id);
-    int code = survivor_replay(d.target, d.target->sure);
+    int code = survivor_replay(d.target, is_only_voter(d.target) ? d.target->last : d.target->sure);
     for (const struct survivor *s = all->v + 1; s < all->v + all->n && !code; s++) code = add_source(&d, s);
     if (!code) code = recover_data(&d, yes);
     recover_data_free(&d);
