@@ -144,6 +144,7 @@ static void put_settled_as_copies(struct buf *out, const struct census *c)
 static void put_parity(struct buf *out, const struct census *c)
 {
     kv_parity_encode(c->budget.settings.parity, out);
+    for (unsigned m = 0; m < c->budget.nmembers; m++) put_u64(out, c->budget.members[m].usual_bytes);
     put_sets(out, c->settled);
     for (unsigned k = BAND_K_MIN; k <= BAND_K_MAX; k++) put_sets(out, c->coded[k - BAND_K_MIN]);
 }
@@ -151,6 +152,7 @@ static void put_parity(struct buf *out, const struct census *c)
 static void get_parity(struct reader *in, struct census *c)
 {
     c->budget.settings.parity = kv_parity_decode(in);
+    for (unsigned m = 0; m < c->budget.nmembers; m++) c->budget.members[m].usual_bytes = get_u64(in);
     memset(c->settled, 0, sizeof c->settled);
     get_sets(in, c->budget.nmembers, c->settled);
     for (unsigned k = BAND_K_MIN; k <= BAND_K_MAX; k++) get_sets(in, c->budget.nmembers, census_sets(c, k));

@@ -181,7 +181,9 @@ static void change_members(struct forecast_input *in, const struct forecast_chan
     {
         b->members[m].capacity = resized(b->members[m].capacity, change);
         b->members[m].disk_bytes = resized(b->members[m].disk_bytes, change);
-        if (change->disk.ends_fault) b->members[m].degraded = false;
+        if (!change->disk.ends_fault) continue;
+        b->members[m].degraded = false;
+        b->members[m].usual_bytes = 0;
     }
     if (change->settings) b->settings = *change->settings;
     budget_derive(b);
@@ -192,6 +194,7 @@ static void change_members(struct forecast_input *in, const struct forecast_chan
 struct load {
     uint64_t total, coded;
     unsigned columns; /* of the coded part */
+    bool narrows;     /* It gets fewer columns although the members suffice, which leaves space for writes. */
 };
 
 /* Returns how many of the holders get each band that has so many data columns, or copies if that is 0. */
@@ -200,7 +203,15 @@ static unsigned width_on(const struct budget *b, plan_set holders, unsigned colu
     return (unsigned)min_u64(columns ? columns + b->k - 1 : b->k, plan_count(holders));
 }
 
-/* No code grows while the members for it are out. */
+/* Returns whether the settings and the members still allow the coded part of the load to have so many data columns. */
+static bool may_keep(const struct budget *b, struct load load, unsigned columns)
+{
+    const struct kv_parity parity = b->settings.parity;
+    if (!parity.on || b->k < 2 || (parity.columns && columns > parity.columns)) return false;
+    return load.coded <= budget_holds_coded(b, b->eligible, columns);
+}
+
+/* No code shrinks without need, or grows while the members for it are out. */
 static struct load load_after(const struct census *before, plan_set sources, const struct budget *b, bool ages)
 {
     struct load load = {.columns = budget_columns(b)};
@@ -214,6 +225,8 @@ static struct load load_after(const struct census *before, plan_set sources, con
     }
     if (widest && band_equivalent(load.columns, plan_count(b->eligible & ~b->out)) < b->k)
         load.columns = (unsigned)min_u64(load.columns, widest);
+    if (widest > load.columns && may_keep(b, load, widest)) load.columns = widest;
+    load.narrows = widest > load.columns && band_equivalent(widest, plan_count(b->eligible)) >= b->k;
     if (!load.columns) load.coded = 0;
     return load;
 }
@@ -334,7 +347,8 @@ static struct excess excess_after(const struct budget *old, const struct budget 
     plan_for_each(m, holders)
     {
         uint64_t id = b->members[m].id;
-        space[m] = max_u64(budget_usable(b, m), id == resized_id ? 0 : kept_while_absent(old, id, total));
+        const uint64_t usable = plan_minus(budget_usable(b, m), load.narrows ? budget_spared(b, m) : 0);
+        space[m] = max_u64(usable, id == resized_id ? 0 : kept_while_absent(old, id, total));
         if (!b->members[m].disk_bytes && space[m] < total) unknown |= plan_one(m);
     }
     if (unknown & b->reachable) return (struct excess){0}; /* A successor that is yet to be chosen may have any size. */

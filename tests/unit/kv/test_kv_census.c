@@ -152,13 +152,23 @@ static void a_narrower_code_has_to_fit(void **state)
     begin(3, "01234", 190 * GIB);
     const struct forecast f = after((struct forecast_change){.leave = 1});
     assert_true(f.columns == 2 && f.bytes_by_copies[3] == 190 * GIB && !f.excess_bytes);
-    assert_int_equal(gib(after((struct forecast_change){.settings = &off}).excess_bytes), 23);
+    assert_int_equal(gib(after((struct forecast_change){.settings = &off}).excess_bytes), 34);
 
     bands[in.nbands++] =
         (struct plan_band){.bytes = 10 * GIB, .proven = true, .holders = A | B | C, .copies = A | B | C};
     assert_int_equal(gib(after((struct forecast_change){.leave = 1}).excess_bytes), 5);
     begin(3, "01234", 210 * GIB);
     assert_int_equal(gib(after((struct forecast_change){.leave = 1}).excess_bytes), 10);
+}
+
+static void a_lost_or_smaller_disk_changes_no_code(void **state)
+{
+    begin(3, "01234", 3 * GIB);
+    assert_int_equal(after((struct forecast_change){.disk = {.member = 1, .removed_bytes = 90 * GIB}}).columns, 3);
+    begin(0, "000--", GIB);
+    in.members[0].disk_bytes = 10 * GIB;
+    in.members[0].usual_bytes = 100 * GIB;
+    assert_int_equal(after((struct forecast_change){0}).columns, 3);
 }
 
 static void a_successor_needs_space_for_one_column(void **state)
@@ -181,6 +191,7 @@ int main(void)
         cmocka_unit_test(the_last_k_columns_are_last_copies),
         cmocka_unit_test(foresees_the_gain),
         cmocka_unit_test(a_narrower_code_has_to_fit),
+        cmocka_unit_test(a_lost_or_smaller_disk_changes_no_code),
         cmocka_unit_test(a_successor_needs_space_for_one_column),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
