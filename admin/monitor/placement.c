@@ -197,6 +197,8 @@ void placement_problems(struct problems *list, const struct cluster_facts *f, co
     uint64_t unreachable = status->bytes_by_copies[0];
     enum problem_remedy remedy = remedy_for_copies(f, status->stuck);
     if (!status->placing) return;
+    if (remedy == REMEDY_START_OTHERS && status->stuck == KV_STUCK_MEMBERS && status->parity.coded_bytes)
+        remedy = REMEDY_REPLACE_HOLDER;
     if (unreachable)
         PROBLEM_ADD(list, DATA_UNREACHABLE, .amount = sized(unreachable).text, .remedy = remedy_for_loss(f));
     if (status->short_bytes > unreachable)
@@ -209,6 +211,14 @@ void placement_problems(struct problems *list, const struct cluster_facts *f, co
         check_move(list, f, n, kv_copies_member(status, n->member.id));
         check_drained(list, f, n, status);
     }
+}
+
+/* The other obstacles are problems of their own. */
+void placement_warnings(struct problems *list, const struct kv_copies_status *status)
+{
+    if (status && status->parity.pending_bytes && status->parity.stuck == KV_STUCK_SPACE)
+        PROBLEM_ADD(list, PARITY_STUCK, .amount = sized(status->parity.pending_bytes).text,
+                    .detail = status->parity.columns ? "be coded" : "return to copies");
 }
 
 bool placement_limits_space(const struct kv_copies_status *status)

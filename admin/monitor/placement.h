@@ -17,6 +17,8 @@ json_t *placement_parity_json(const struct kv_copies_status *status);
 json_t *placement_json(const struct kv_copies_status *status);
 /* Appends a problem for each missing copy and each move that cannot proceed. */
 void placement_problems(struct problems *list, const struct cluster_facts *f, const struct kv_copies_status *status);
+/* Appends a warning if data lacks the space to change its code. `status` may be NULL. */
+void placement_warnings(struct problems *list, const struct kv_copies_status *status);
 /* Returns whether the number of copies decides how much data fits. Otherwise a majority of the disks does. */
 bool placement_limits_space(const struct kv_copies_status *status);
 /* Appends the reason why no space is available. */

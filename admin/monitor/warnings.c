@@ -343,6 +343,7 @@ static void check_cluster(struct problems *list, const struct cluster_facts *f)
 void warnings_find(struct problems *list, const struct cluster_facts *f)
 {
     if (f->leader >= 0) check_cluster(list, f);
+    if (f->leader >= 0) placement_warnings(list, f->nodes[f->leader].status.copies);
     for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++) {
         if (!n->is_member || n->stranger) continue;
         if (f->leader >= 0) check_membership(list, f, n);

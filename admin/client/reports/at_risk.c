@@ -151,7 +151,9 @@ void at_risk_list_last_copies(const struct cluster_facts *f, uint64_t id)
     copies_of_cluster(f, &status);
     const struct kv_member_copies *member = kv_copies_member(&status, id);
     if (!member || !member->last_copy_bytes || status.nmembers == 1) return;
-    fprintf(stderr, "node %" PRIu64 " has the only copy of %s of file data\n", id, sized(member->last_copy_bytes).text);
+    fprintf(stderr, "node %" PRIu64 " has the only copy%s of %s of file data\n", id,
+            status.parity.coded_bytes ? ", or a column that cannot be rebuilt," : "",
+            sized(member->last_copy_bytes).text);
     struct cluster leader = {.members[0] = f->nodes[f->leader].member, .n = 1};
     struct at_risk files = {0};
     if (at_risk_find(&leader, &id, 1, CALL_MS, &files) == EXIT_OK) at_risk_print(stderr, &files);
