@@ -46,6 +46,7 @@ struct backup_job {
     struct omap *copied; /* Unless NULL, it gets the u64 numbers of the files that undelete takes, or would take. */
     struct omap *links;  /* Unless NULL, it lets several calls of backup_replace() restore the names of one file. */
 
+    uint64_t unpaced_bytes; /* that may be written before backup__await_coding() */
     struct backup_progress progress;
     uint64_t index;       /* the log index of the snapshot; 0: the archive is an ordinary one, without checksums */
     uint64_t id, base_id; /* identify the archive's tree, and the tree that it continues if it is an increment */

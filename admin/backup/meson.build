@@ -8,6 +8,7 @@ backup_sources = files(
   'archive/sink.c',
   'archive/source.c',
   'archive/writer.c',
+  'coding.c',
   'compression.c',
   'contents.c',
   'create.c',

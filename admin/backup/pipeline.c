@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "admin/backup/coding.h"
+
 #define CHANGES_MAX      ((size_t)4 * KV_WINDOW)
 #define PROTECTION_BYTES (sizeof(uint64_t) + sizeof(uint8_t))
 #define BYTES_MAX        ((size_t)12 * MIB)
@@ -294,6 +296,8 @@ static void admit(struct backup__inode *inode, const struct kv_op *op, struct ba
 {
     struct backup__pipeline *p = inode->pipeline;
     if (op->data.n + op->name.n + op->name2.n > KV_DATA_MAX) backup__restore_failed(p->job, -E2BIG, inode->path);
+    if (op->data.n > p->job->unpaced_bytes) p->job->unpaced_bytes = backup__await_coding(p->job);
+    p->job->unpaced_bytes -= min_u64(p->job->unpaced_bytes, op->data.n);
     while ((p->changes >= CHANGES_MAX || p->bytes >= BYTES_MAX) && !p->job->err) io_loop_run(p->job->loop);
     submit(inode, op, created, order);
 }
@@ -408,6 +412,7 @@ void backup__inode_restore(struct backup__inode *inode, const struct backup__mem
 void backup__pipeline_init(struct backup__pipeline *p, struct backup_job *job)
 {
     *p = (struct backup__pipeline){.job = job};
+    job->unpaced_bytes = BACKUP_CODING_STEP;
     list_init(&p->sent);
     list_init(&p->held);
 }

@@ -6,6 +6,7 @@
 
 #include <unistd.h>
 
+#include "admin/backup/coding.h"
 #include "admin/backup/compression.h"
 #include "admin/backup/demand.h"
 #include "base/format.h"
@@ -22,6 +23,7 @@ struct preflight {
     size_t count;
     struct kv_statfs df;
     uint64_t retained;      /* by snapshots, if the leader may delete any */
+    uint64_t coding_gain;   /* what parity can add to the free space */
     uint64_t plain, packed; /* the data without and with compression; the second is measured only if it matters */
 };
 
@@ -127,7 +129,8 @@ static int check_volume(const struct preflight *p)
 
 static bool may_fit(const struct preflight *p, uint64_t bytes)
 {
-    return bytes <= p->df.avail + p->df.avail / HELD_FRACTION + HELD_BYTES + p->retained;
+    const uint64_t space = p->df.avail + p->coding_gain;
+    return bytes <= space + space / HELD_FRACTION + HELD_BYTES + p->retained;
 }
 
 /* The space of deleted files appears in `df` with a delay, so a refusal waits until that figure has stopped growing. */
@@ -150,6 +153,7 @@ static void check_disks(const struct preflight *p, bool compresses)
     if (p->job->err || bytes <= p->df.avail) return;
     buf_printf(&text, "they need %s%s, and the cluster has %s of free space; ", size_text(bytes, size),
                compresses ? " with compression" : "", size_text(p->df.avail, available));
+    if (p->coding_gain) buf_printf(&text, "parity adds about %s; ", size_text(p->coding_gain, size));
     if (p->packed < bytes && may_fit(p, p->packed))
         buf_printf(&text, "after `quorumfs compression on` they need %s", size_text(p->packed, size));
     else
@@ -173,6 +177,7 @@ bool backup__preflight(struct backup_job *job, const struct backup_input *inputs
     if (job->err || ask_free_space(&p, dir) || check_volume(&p)) return true;
     if (p.plain > p.df.avail) {
         p.retained = ask_retained(job);
+        p.coding_gain = backup__coding_gain(job);
         p.packed = read_inputs(&p, true).peak;
     }
     bool compresses = kv_client_compression(job->kv) || demand.had_compression;

@@ -1,0 +1,45 @@
+/* coding.c - see coding.h. */
+#include "admin/backup/coding.h"
+
+#define NEARLY_FULL_BYTES (6 * BACKUP_CODING_STEP) /* The leader counts a step and the writes in flight twice. */
+#define POLL_NS           (250 * NS_PER_MS)
+#define PATIENCE_NS       (600 * NS_PER_S) /* for the largest band on slow disks */
+
+/* Returns whether the cluster codes its old data. */
+static bool ask_status(struct backup_job *job, struct kv_copies_status *status)
+{
+    struct backup__request request = {0};
+    const struct kv_op op = kv_op_copies_status();
+    if (job->err || backup__level(job) < LEVEL_0_11) return false;
+    backup__start(job, &request, &op);
+    int err = backup__finish(job, &request);
+    if (!err) err = kv_copies_status_decode(request.reply.data, status);
+    buf_free(&request.data);
+    return !err && status->parity.columns && status->effective;
+}
+
+uint64_t backup__coding_gain(struct backup_job *job)
+{
+    struct kv_copies_status status;
+    if (!ask_status(job, &status)) return 0;
+    const uint64_t columns = status.parity.columns, parities = status.effective - 1;
+    uint64_t bytes = status.avail_bytes;
+    for (unsigned copies = 0; copies <= RAFT_PEERS_MAX; copies++) bytes += status.bytes_by_copies[copies];
+    bytes -= min_u64(bytes, status.parity.coded_bytes);
+    return bytes / (columns + parities) * (columns - 1) * parities;
+}
+
+uint64_t backup__await_coding(struct backup_job *job)
+{
+    struct clock *clock = io_clock(job->loop);
+    uint64_t saved = 0, advanced_at = clock_now(clock);
+    for (struct kv_copies_status s; clock_now(clock) - advanced_at < PATIENCE_NS && ask_status(job, &s);) {
+        if (s.avail_bytes >= NEARLY_FULL_BYTES)
+            return max_u64(BACKUP_CODING_STEP, (s.avail_bytes - NEARLY_FULL_BYTES) / 2);
+        if (!s.parity.pending_bytes || s.parity.stuck) return BACKUP_CODING_STEP;
+        if (s.parity.saved_bytes > saved) advanced_at = clock_now(clock);
+        saved = max_u64(saved, s.parity.saved_bytes);
+        backup__run_for(job, POLL_NS);
+    }
+    return UINT64_MAX;
+}

@@ -1,0 +1,16 @@
+/* coding.h - lets a restore use the space that parity frees. `df` counts free space in copies, but a cluster that fills
+ * up codes data of any age. */
+#ifndef QFS_BACKUP_CODING_H
+#define QFS_BACKUP_CODING_H
+
+#include "admin/backup/job.h"
+
+/* The least that is written between two calls of backup__await_coding(). */
+#define BACKUP_CODING_STEP ((uint64_t)8 * MIB)
+
+/* Estimates what parity can add to the free space. */
+uint64_t backup__coding_gain(struct backup_job *job);
+/* Waits while the cluster is nearly full and coding advances. Returns the bytes to write before the next call. */
+uint64_t backup__await_coding(struct backup_job *job);
+
+#endif
