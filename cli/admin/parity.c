@@ -8,6 +8,7 @@
 #include "util/text.h"
 
 #define DEFAULT_TIMEOUT_MS 30000
+#define VERBS              "on off"
 
 struct parity_args {
     const char *spec, *columns;
@@ -20,9 +21,9 @@ struct parity_args {
 
 static const struct option_row options[] = {
     {"--after TIME", OPTION_TIME, FIELD(after_ms), "code the data that is at least this old (at first 7d)",
-     .max = KV_PARITY_AFTER_MAX_S * UINT64_C(1000)},
+     .max = KV_PARITY_AFTER_MAX_S * UINT64_C(1000), .verbs = "on"},
     {"--columns K", OPTION_TEXT, FIELD(columns),
-     "use 2, 3 or 4 data columns, or with `auto` the number that gives the most space (at first auto)"},
+     "use 2, 3 or 4 data columns, or with `auto` the number that gives the most space (at first auto)", .verbs = "on"},
     {"--dry-run", OPTION_ON, FIELD(dry_run),
      "print the space and the failures survived, before and after, and change nothing"},
     OPTION_CLIENT(FIELD(spec)),
@@ -50,9 +51,14 @@ static int parse(int argc, char **argv, struct parity_args *a)
 {
     struct parsed_line parsed;
     uint64_t columns = 0;
-    int code = options_parse(&command_line, argc, argv, a, &parsed);
+    struct command_line line = command_line;
+    if (argc > 1 && text_word_position(VERBS, argv[1]) >= 0) { /* Each of them has its own help. */
+        line.verbs = VERBS;
+        line.operands = 0;
+    }
+    int code = options_parse(&line, argc, argv, a, &parsed);
     if (code) return code;
-    const char *word = parsed.count ? parsed.operands[0] : NULL;
+    const char *word = parsed.count ? parsed.operands[0] : parsed.verb_name;
     const bool on = word && strcmp(word, "on") == 0;
     a->changes = word != NULL;
     a->has_after = options_given(&parsed, "--after");

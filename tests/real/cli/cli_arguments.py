@@ -36,6 +36,7 @@ USAGE_ERRORS = {
     "stats m": "stray, --learner",
     "volume create v -C {c}": "stray, --json, --size=big, --files=-1",
     "copies 2 -C {c}": "stray, --min=0, --repair-after=soon",
+    "parity on -C {c}": "stray, --after=soon, --columns=5",
     "compression on -C {c}": "stray, --force, --timeout=soon",
     "disk list -C {c}": "stray, --force, --dry-run, --timeout=soon",
     "disk add s --dir d": "stray, --force, -C {c}",
