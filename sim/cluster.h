@@ -20,6 +20,10 @@ struct sim_checks;
 struct sim_stores;
 struct sim_bands;
 
+/* From this seed on, blocks of runs with and without parity alternate. The mutants depend on lower seeds. */
+#define SIM_PARITY_SEEDS 700000U
+static inline bool sim_codes(uint64_t seed) { return seed >= SIM_PARITY_SEEDS && seed % 200 < 100; }
+
 struct sim_options {
     uint64_t seed;
     const char *title; /* for messages */

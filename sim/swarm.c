@@ -116,6 +116,14 @@ static void describe(struct sim_swarm *w)
 
 static void add_features(struct sim_swarm *w);
 
+static void add_parity(struct sim_swarm *w)
+{
+    struct prng r;
+    prng_seed(&r, hash_mix(w->cluster.seed + 9));
+    w->cluster.placement.parity = (struct kv_parity){.on = true, .columns = (uint32_t)ONE_OF(&r, 0, 2, 4)};
+    w->cluster.placement.parity.after_s = (uint32_t)ONE_OF(&r, 0, 0, 2);
+}
+
 void sim_swarm_draw(uint64_t seed, const sim_fault_set *only, sim_fault_set also, struct sim_swarm *out)
 {
     struct prng r;
@@ -145,6 +153,7 @@ void sim_swarm_draw(uint64_t seed, const sim_fault_set *only, sim_fault_set also
     out->stores = !only && seed % 7 == 6;
     if (seed % 4 == 3 && !out->load.pieces) sim_swarm_add_bands(out); /* Runs with many extents are slow enough. */
     add_features(out);
+    if (sim_codes(seed) && out->cluster.copies) add_parity(out);
     describe(out);
 }
 

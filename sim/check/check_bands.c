@@ -95,12 +95,13 @@ struct ranges sim_bands_unsettled(struct sim_cluster *c, uint64_t index)
     return kept ? (struct ranges){0} : sim_bands_live(c, index, index);
 }
 
-struct band_members sim_bands_keepers(struct sim_cluster *c, uint64_t index)
+struct band sim_band_at(struct sim_cluster *c, uint64_t index)
 {
     struct band b;
-    struct band_members all = {0};
-    for (unsigned id = 1; id <= c->opt.n; id++) band_add(&all, id);
-    return kv__band_from(newest(c)->map, index, &b) && b.first <= index && b.keepers.n ? b.keepers : all;
+    if (kv__band_from(newest(c)->map, index, &b) && b.first <= index && b.keepers.n) return b;
+    b = (struct band){0};
+    for (unsigned id = 1; id <= c->opt.n; id++) band_add(&b.keepers, id);
+    return b;
 }
 
 /* What a server stores of each range of a band. A zeroed struct stands for a copy. */

@@ -21,29 +21,61 @@ bool sim_has_lost_data(struct sim_cluster *c)
 }
 
 /* Opens the remains at their first use. */
-static bool stores(const struct sim_server *s, struct sim_remains *remains, struct node_range r)
+static bool stores_column(const struct sim_server *s, struct sim_remains *remains, struct stripe stripe, unsigned column)
 {
     if (!s->incarnation || sim_losses_of(s->cluster)->removed[s->at]) return false;
     if (!remains->world) sim_remains_open(remains, s);
-    return sim_remains_have(remains, r, sim_applied_at(s->cluster->checks, r.index)->data->p);
+    const uint8_t *entry = sim_applied_at(s->cluster->checks, stripe.range.index)->data->p;
+    return sim_remains_have_column(remains, stripe, column, entry);
+}
+
+/* A keeper of a coded band needs only its column. */
+static bool stores(const struct sim_server *s, struct sim_remains *remains, struct node_range r)
+{
+    const struct band b = sim_band_at(s->cluster, r.index);
+    const int column = band_kept_column(&b, s->at + 1);
+    if (column < 0) return stores_column(s, remains, (struct stripe){r, 0}, 0);
+    return stores_column(s, remains, (struct stripe){r, b.kept_code.k}, (unsigned)column);
+}
+
+static void add_columns(const struct sim_server *s, struct sim_remains *remains, struct stripe stripe, struct ranges *set)
+{
+    for (unsigned column = 0; remains->log && stripe.k && column < RAFT_PEERS_MAX; column++) {
+        const struct node_range r = stripe_column(stripe, column);
+        if (log_has(remains->log, r.index, r.off, r.n) && stores_column(s, remains, stripe, column)) add(set, r);
+    }
 }
 
 struct ranges sim_stored_ranges(const struct sim_server *s)
 {
     struct sim_remains remains = {0};
     struct ranges live = live_ranges(s->cluster), stored = {0};
-    for (size_t i = 0; i < live.n; i++)
-        if (stores(s, &remains, live.v[i])) add(&stored, live.v[i]);
+    for (size_t i = 0; i < live.n; i++) {
+        const struct band b = sim_band_at(s->cluster, live.v[i].index);
+        if (stores_column(s, &remains, (struct stripe){live.v[i], 0}, 0)) add(&stored, live.v[i]);
+        add_columns(s, &remains, (struct stripe){live.v[i], b.kept_code.k}, &stored);
+        if (band_recodes(&b)) add_columns(s, &remains, (struct stripe){live.v[i], b.code.k}, &stored);
+    }
     sim_remains_close(&remains);
     free(live.v);
     return stored;
 }
 
+static bool is_listed(const struct ranges *set, struct node_range r)
+{
+    for (size_t i = 0; i < set->n; i++)
+        if (set->v[i].index == r.index && set->v[i].off == r.off && set->v[i].n == r.n) return true;
+    return false;
+}
+
+/* Parity is recorded at the address of its range. */
 void sim_record_fault(const struct sim_server *s, struct ranges before)
 {
-    struct ranges after = sim_stored_ranges(s);
-    for (size_t i = 0; i < before.n; i++)
-        if (!sim_overlaps(&after, before.v[i])) add(&sim_losses_of(s->cluster)->destroyed[s->at], before.v[i]);
+    struct ranges after = sim_stored_ranges(s), *destroyed = &sim_losses_of(s->cluster)->destroyed[s->at];
+    for (size_t i = 0; i < before.n; i++) {
+        const struct node_range r = before.v[i];
+        if (!is_listed(&after, r)) data_ranges_push(destroyed, r.index, r.off - log_plane_of(r.off), r.n);
+    }
     free(before.v);
     free(after.v);
     sim_review_losses(s->cluster);
@@ -69,15 +101,19 @@ static void review(struct sim_cluster *c, bool after_disaster)
     sim_losses_of(c)->needs_review = false;
     struct ranges live = live_ranges(c);
     for (size_t i = 0; i < live.n; i++) {
-        const struct band_members keepers = sim_bands_keepers(c, live.v[i].index);
+        const struct band b = sim_band_at(c, live.v[i].index);
+        const struct band_members keepers = b.keepers;
+        unsigned intact = 0;
         const uint64_t *end = keepers.ids + keepers.n;
         bool lost = false;
         if (sim_is_lost(c, live.v[i])) continue;
         for (const uint64_t *id = keepers.ids; id < end; id++)
             lost |= sim_is_destroyed(&c->servers[*id - 1], live.v[i]) ||
                     (after_disaster && sim_losses_of(c)->removed[*id - 1]);
-        for (const uint64_t *id = keepers.ids; id < end && lost; id++)
-            lost = !stores(&c->servers[*id - 1], &remains[*id - 1], live.v[i]);
+        for (const uint64_t *id = keepers.ids; id < end && lost; id++) {
+            intact += stores(&c->servers[*id - 1], &remains[*id - 1], live.v[i]);
+            lost = !band_equivalent(b.kept_code.k, intact);
+        }
         if (lost) add(&sim_losses_of(c)->lost, live.v[i]);
     }
     for (unsigned i = 0; i < SIM_SERVERS_MAX; i++) sim_remains_close(&remains[i]);

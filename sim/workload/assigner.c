@@ -72,6 +72,11 @@ static void set_copies(struct sim_cluster *c)
 {
     struct kv_op op = kv_op_copies_set(&c->opt.placement, KV_COPIES_SET_ALL);
     int err = scene_ask_within(c, &op, SETTING_MS);
+    if (!err && c->opt.placement.parity.on) {
+        sim_start(c->world, SIM_CLIENT_PROC);
+        op = kv_op_parity_set(c->opt.placement.parity);
+        err = scene_ask_within(c, &op, SETTING_MS);
+    }
     if (err) sim_fail(c, "the number of copies cannot be set: %s", err_text(err));
     sim_start(c->world, SIM_CLIENT_PROC); /* The workload uses this process too. */
 }

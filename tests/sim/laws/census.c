@@ -1,4 +1,4 @@
-/* census.c - finds out which machines have an intact copy of each file.
+/* census.c - finds out which machines have an intact copy or column of each file.
  *
  * It takes only the location from a node, reads the simulated disk, and compares the bytes with those that the client
  * wrote. A copy is read again when it has moved, and after each fault of its machine. */
@@ -6,6 +6,7 @@
 
 #include "raft/log/log_priv.h"
 #include "raft/node/node_priv.h"
+#include "raft/stripe.h"
 
 /* A log keeps six segments free, and is short of space a few segments before that. */
 #define FULL_BYTES (12 * LAWS_SEGMENT)
@@ -107,9 +108,9 @@ static bool is_accessible(const struct sim_server *s, const struct sim_disk *dis
     return mounted && sim_disk_serves_reads(disk);
 }
 
-static const struct piece *piece_at(const struct laws_machine *m, const struct laws_file *f, uint32_t off)
+static const struct piece *piece_at(const struct laws_machine *m, struct node_range r, uint32_t off)
 {
-    return raft__place_find(&m->server->node->log->places, f->range.index, f->range.off + off);
+    return raft__place_find(&m->server->node->log->places, r.index, r.off + off);
 }
 
 static const struct seg *segment_of(const struct laws_machine *m, const struct piece *p)
@@ -117,12 +118,12 @@ static const struct seg *segment_of(const struct laws_machine *m, const struct p
     return raft__seg_at(m->server->node->log, p->seg);
 }
 
-bool laws_locate(const struct laws_machine *m, const struct laws_file *f, uint32_t off, struct laws_block *out)
+static bool locate(const struct laws_machine *m, struct node_range r, uint32_t off, struct laws_block *out)
 {
-    const struct piece *p = piece_at(m, f, off);
+    const struct piece *p = piece_at(m, r, off);
     if (!p) return false;
     raft__seg_name(out->name, segment_of(m, p)->kind, segment_of(m, p)->no);
-    out->number = (p->pos + f->range.off + off - p->off) / PAGE_DATA;
+    out->number = (p->pos + r.off + off - p->off) / PAGE_DATA;
     const struct image *checkpoint = raft__image_newest(m->server->node->log);
     out->replayed = segment_of(m, p)->kind == PAGE_LOG && (!checkpoint || segment_of(m, p)->no >= checkpoint->scan_seg);
     out->disk = disk_with(m->server, out->name);
@@ -130,14 +131,14 @@ bool laws_locate(const struct laws_machine *m, const struct laws_file *f, uint32
 }
 
 /* Returns 0 if some part has no location. */
-static uint64_t location_of(const struct laws_machine *m, const struct laws_file *f)
+static uint64_t location_of(const struct laws_machine *m, struct node_range r)
 {
     uint64_t hash = 0;
-    for (uint32_t off = 0; off < f->range.n;) {
-        const struct piece *p = piece_at(m, f, off);
+    for (uint32_t off = 0; off < r.n;) {
+        const struct piece *p = piece_at(m, r, off);
         if (!p) return 0;
         hash = hash_mix(hash_mix(hash + segment_of(m, p)->no) + p->pos) | 1;
-        off = p->off + p->len - f->range.off;
+        off = p->off + p->len - r.off;
     }
     return hash;
 }
@@ -150,42 +151,168 @@ static bool load_page(const struct laws_block *b, const struct seg *s, uint8_t p
 }
 
 /* Compares the next piece of a copy, and advances `off`. */
-static enum copy_state read_piece(struct laws *w, const struct laws_machine *m, const struct laws_file *f,
+static enum copy_state read_piece(const struct laws_machine *m, struct node_range r, const uint8_t *expected,
                                   uint32_t *off)
 {
     uint8_t page[PAGE_BYTES], bytes[PAGE_DATA];
     struct laws_block b;
-    if (!laws_locate(m, f, *off, &b)) return COPY_ABSENT;
+    if (!locate(m, r, *off, &b)) return COPY_ABSENT;
     if (!is_accessible(m->server, b.disk)) return COPY_HIDDEN;
-    const struct piece *p = piece_at(m, f, *off);
+    const struct piece *p = piece_at(m, r, *off);
     const struct seg *s = segment_of(m, p);
-    uint32_t end = (uint32_t)min_u64(f->range.n, p->off + p->len - f->range.off);
-    for (uint32_t in_page = (p->pos + f->range.off + *off - p->off) % PAGE_DATA; *off < end; in_page = 0, b.number++) {
+    uint32_t end = (uint32_t)min_u64(r.n, p->off + p->len - r.off);
+    for (uint32_t in_page = (p->pos + r.off + *off - p->off) % PAGE_DATA; *off < end; in_page = 0, b.number++) {
         uint32_t n = (uint32_t)min_u64(end - *off, PAGE_DATA - in_page);
         if (!load_page(&b, s, page)) return COPY_DAMAGED;
         raft__stream_get(page, in_page, bytes, n);
-        if (memcmp(bytes, laws_contents(w, f->range).p + *off, n) != 0) return COPY_DAMAGED;
+        if (memcmp(bytes, expected + *off, n) != 0) return COPY_DAMAGED;
         *off += n;
     }
     return COPY_INTACT;
 }
 
+bool laws_locate(const struct laws_machine *m, const struct laws_file *f, uint32_t off, struct laws_block *out)
+{
+    const struct node_range part = f->codes ? f->copies[m->server->at].part : f->range;
+    return locate(m, part, (uint32_t)((uint64_t)off * part.n / f->range.n), out);
+}
+
+/* ---- shares: the bit of a whole copy is followed by those of the columns of each code ---- */
+
+#define each_share(share, set) for (unsigned share = 0; (set) >> (share); (share)++) if ((set) >> (share) & 1)
+
+static unsigned share_of(unsigned k, unsigned column) { return k ? 1 + (k - BAND_K_MIN) * RAFT_PEERS_MAX + column : 0; }
+static unsigned column_of(unsigned share) { return (share - 1) % RAFT_PEERS_MAX; }
+static laws_shares columns_of(unsigned k) { return ((1u << RAFT_PEERS_MAX) - 1) << share_of(k, 0); }
+
+static struct stripe stripe_of(const struct laws_file *f, unsigned share)
+{
+    return (struct stripe){f->stripe, BAND_K_MIN + (share - 1) / RAFT_PEERS_MAX};
+}
+
+static struct node_range range_of(const struct laws_file *f, unsigned share)
+{
+    return share ? stripe_column(stripe_of(f, share), column_of(share)) : f->range;
+}
+
+unsigned laws_equivalent(const laws_shares shares[SIM_SERVERS_MAX])
+{
+    laws_shares columns = 0;
+    unsigned whole = 0, coded = 0;
+    for (unsigned i = 0; i < SIM_SERVERS_MAX; i++) {
+        whole += shares[i] & LAWS_WHOLE;
+        columns |= shares[i] & LAWS_WHOLE ? 0 : shares[i];
+    }
+    for (unsigned k = BAND_K_MIN; columns && k <= BAND_K_MAX; k++) {
+        unsigned machines = 0, different = (unsigned)__builtin_popcount(columns & columns_of(k));
+        for (unsigned i = 0; i < SIM_SERVERS_MAX; i++) machines += !(shares[i] & LAWS_WHOLE) && shares[i] & columns_of(k);
+        coded = (unsigned)max_u64(coded, plan_minus(min_u64(machines, different) + 1, k));
+    }
+    return whole + coded;
+}
+
+static enum copy_state read_share(struct laws *w, const struct laws_machine *m, const struct laws_file *f, unsigned share)
+{
+    const struct node_range r = range_of(f, share);
+    uint8_t *parity = log_is_parity(r.off) ? xmalloc(r.n) : NULL;
+    if (parity) {
+        const struct stripe stripe = stripe_of(f, share);
+        const uint8_t *data[BAND_K_MAX];
+        for (unsigned j = 0; j < stripe.k; j++) data[j] = laws_contents(w, stripe_column(stripe, j)).p;
+        stripe_encode(stripe, column_of(share), stripe_rows_of(stripe, r), data, parity);
+    }
+    enum copy_state state = COPY_INTACT;
+    for (uint32_t off = 0; state == COPY_INTACT && off < r.n;)
+        state = read_piece(m, r, parity ? parity : laws_contents(w, r).p, &off);
+    free(parity);
+    return state;
+}
+
+/* Returns a hash of their locations. */
+static uint64_t locate_shares(const struct laws_machine *m, struct laws_file *f)
+{
+    laws_shares possible = LAWS_WHOLE, located = 0;
+    uint64_t hash = 0;
+    for (unsigned k = BAND_K_MIN; k <= BAND_K_MAX; k++) possible |= f->codes >> k & 1 ? columns_of(k) : 0;
+    each_share(share, possible)
+    {
+        const uint64_t location = location_of(m, range_of(f, share));
+        if (!location) continue;
+        located |= 1u << share;
+        hash = hash_mix(hash + location + share) | 1;
+    }
+    laws_copy_on(f, m)->located = located;
+    return hash;
+}
+
 /* A location may be known before its write has finished, so damage counts only if a fault has caused it. */
-static void examine(struct laws *w, const struct laws_machine *m, struct laws_file *f, bool after_fault)
+static void read_shares(struct laws *w, const struct laws_machine *m, struct laws_file *f, bool after_fault)
 {
     struct laws_copy *copy = laws_copy_on(f, m);
-    uint64_t location = location_of(m, f);
-    copy->committed = f->range.index <= log_sure(m->server->node->log);
-    if (location == copy->location && copy->state != COPY_ABSENT && !after_fault) return;
-    enum copy_state state = location ? COPY_INTACT : COPY_ABSENT;
-    for (uint32_t off = 0; state == COPY_INTACT && off < f->range.n;) state = read_piece(w, m, f, &off);
-    if (state == COPY_DAMAGED && after_fault) copy->damaged_at = laws_now(w);
-    if (state == COPY_HIDDEN && copy->state == COPY_ABSENT && !after_fault) /* It was written through an open file. */
-        copy->excused_until = laws_now(w) + LAWS_NOTICE_MS;
-    copy->state = state == COPY_DAMAGED && !copy->damaged_at ? COPY_ABSENT : state;
-    copy->location = location;
-    copy->dropped &= copy->state == COPY_ABSENT;
+    laws_shares found[COPY_INTACT + 1] = {0};
+    each_share(share, copy->located) found[read_share(w, m, f, share)] |= 1u << share;
+    if (found[COPY_DAMAGED] && after_fault) copy->damaged_at = laws_now(w);
+    copy->intact = found[COPY_INTACT];
+    copy->hidden = found[COPY_HIDDEN];
+    copy->damaged = copy->damaged_at ? found[COPY_DAMAGED] : 0;
 }
+
+/* The band only says which share faults strike and messages show. What counts is what the disks have. */
+static unsigned main_share(const struct band *b, const struct laws_machine *m, laws_shares found)
+{
+    const int column = band_kept_column(b, laws_id(m));
+    const unsigned own = column < 0 ? 0 : share_of(b->kept_code.k, (unsigned)column);
+    return !found || found >> own & 1 ? own : (unsigned)__builtin_ctz(found);
+}
+
+static void examine(struct laws *w, const struct laws_machine *m, struct laws_file *f, const struct band *b,
+                    bool after_fault)
+{
+    struct laws_copy *copy = laws_copy_on(f, m);
+    const uint64_t location = locate_shares(m, f);
+    copy->committed = f->range.index <= log_sure(m->server->node->log);
+    if (location != copy->location || copy->located != (copy->intact | copy->damaged | copy->hidden) || after_fault)
+        read_shares(w, m, f, after_fault);
+    const unsigned own = main_share(b, m, copy->intact | copy->damaged | copy->hidden);
+    const enum copy_state state = copy->intact >> own & 1    ? COPY_INTACT
+                                  : copy->hidden >> own & 1  ? COPY_HIDDEN
+                                  : copy->damaged >> own & 1 ? COPY_DAMAGED
+                                                             : COPY_ABSENT;
+    if (state == COPY_HIDDEN && copy->state == COPY_ABSENT && !after_fault) { /* It was written through an open file. */
+        copy->excused_until = laws_now(w) + LAWS_NOTICE_MS;
+        copy->excused = copy->located;
+    }
+    copy->state = state;
+    copy->location = location;
+    copy->dropped &= state == COPY_ABSENT;
+    copy->part = range_of(f, own);
+    copy->has_surplus = false;
+    const struct node_range kept = own ? copy->part : f->stripe;
+    each_share(share, f->codes ? copy->located : 0)
+    {
+        const struct node_range r = range_of(f, share);
+        copy->has_surplus |= r.off < kept.off || r.off + r.n > kept.off + kept.n;
+    }
+}
+
+static void note_stripe(void *file, uint32_t off, uint32_t len)
+{
+    struct laws_file *f = file;
+    if (off <= f->range.off && f->range.off < off + len) f->stripe = (struct node_range){f->range.index, off, len};
+}
+
+/* Returns the committed row of a band that has been coded, or else an empty one. */
+static struct band follow_code(struct laws *w, struct laws_file *f)
+{
+    struct band b;
+    if (!kv__band_from(w->model->store->map, f->range.index, &b) || !b.striped) b = (struct band){0};
+    if (b.striped && !f->codes) fs_live_ranges(&w->model->store->fs, f->range.index, note_stripe, f);
+    f->codes = b.striped ? f->codes | 1u << b.code.k | 1u << b.kept_code.k | 1u << b.former_k : 0;
+    f->k = b.kept_code.k;
+    return b;
+}
+
+/* ---- the census ---- */
 
 /* A burst of entries can fill a disk and be trimmed again between two checks, so this takes the lowest point. */
 static uint64_t spare_bytes(struct sim_disk *disk, uint64_t kept_percent)
@@ -226,21 +353,27 @@ static void note_scrub(struct laws *w, struct laws_machine *m)
 static void count_file(struct laws *w, struct laws_file *f)
 {
     const struct laws_machine *dropper = NULL;
+    const struct band b = follow_code(w, f);
+    laws_shares all = 0;
     laws_each_machine(m, w)
     {
         struct laws_copy *copy = laws_copy_on(f, m);
-        bool was_intact = copy->state == COPY_INTACT && copy->committed;
+        const laws_shares were_intact = copy->committed ? copy->intact : 0;
+        all |= copy->intact;
         if (!m->server->node) continue;
-        examine(w, m, f, false);
+        examine(w, m, f, &b, false);
         bool unmet = copy->state == COPY_DAMAGED && copy->damaged_at >= m->scrubbed_at;
         unmet |= copy->state == COPY_HIDDEN && laws_now(w) < min_u64(m->hang_noticed_at, copy->excused_until);
-        if (!m->unreachable && (copy->state == COPY_INTACT || unmet))
+        if (!m->unreachable && (copy->state == COPY_INTACT || unmet)) {
             copy->excused_until = laws_now(w) + LAWS_NOTICE_MS;
-        if (!was_intact || copy->state != COPY_ABSENT || !m->member) continue;
-        copy->excused_until = 0;
-        copy->dropped = true;
+            copy->excused = copy->located;
+        }
+        if (!(were_intact & ~(copy->intact | copy->damaged | copy->hidden)) || !m->member) continue;
+        copy->dropped = copy->state == COPY_ABSENT;
+        if (copy->dropped) copy->excused_until = 0;
         if (!dropper || m->full_until < dropper->full_until) dropper = m;
     }
+    w->has_coded |= all && !(all & LAWS_WHOLE);
     if (dropper) laws_check_drop(w, f, dropper);
 }
 
@@ -263,19 +396,30 @@ void laws_census(struct laws *w)
 void laws_census_after_fault(struct laws *w, struct laws_machine *m)
 {
     laws_note_space(w);
-    if (m->server->node) laws_each_file(f, w) examine(w, m, f, true);
+    if (!m->server->node) return;
+    laws_each_file(f, w)
+    {
+        const struct band b = follow_code(w, f);
+        examine(w, m, f, &b, true);
+    }
 }
 
-unsigned laws_intact_copies(struct laws *w, struct laws_file *f)
+unsigned laws_copies_without(struct laws *w, struct laws_file *f, const struct laws_machine *omitted)
 {
-    unsigned count = 0;
-    laws_each_machine(m, w) count += laws_serves(m) && laws_copy_on(f, m)->state == COPY_INTACT;
-    return count;
+    laws_shares shares[SIM_SERVERS_MAX] = {0};
+    laws_each_machine(m, w) shares[m->server->at] = laws_serves(m) && m != omitted ? laws_copy_on(f, m)->intact : 0;
+    return laws_equivalent(shares);
 }
+
+unsigned laws_intact_copies(struct laws *w, struct laws_file *f) { return laws_copies_without(w, f, NULL); }
 
 unsigned laws_excused_copies(struct laws *w, struct laws_file *f)
 {
-    unsigned count = 0;
-    laws_each_machine(m, w) count += m->member && laws_now(w) < laws_copy_on(f, m)->excused_until;
-    return count;
+    laws_shares shares[SIM_SERVERS_MAX] = {0};
+    laws_each_machine(m, w)
+    {
+        const struct laws_copy *copy = laws_copy_on(f, m);
+        if (m->member && laws_now(w) < copy->excused_until) shares[m->server->at] = copy->excused;
+    }
+    return laws_equivalent(shares);
 }

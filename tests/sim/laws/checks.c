@@ -80,7 +80,8 @@ struct band laws_band_of(const struct laws *w, const struct laws_file *f)
     return b;
 }
 
-/* For each member, it shows the copy and the roles in the band: holder, confirmed, excused, keeper and lacking. */
+/* For each member, it shows the copy and the roles in the band: holder, confirmed, excused, keeper and lacking. In
+ * a coded band, its intact shares follow. */
 struct laws_text laws_describe(struct laws *w, struct laws_file *f)
 {
     static const char *const states[] = {"absent", "damaged", "hidden", "intact"};
@@ -94,7 +95,9 @@ struct laws_text laws_describe(struct laws *w, struct laws_file *f)
         buf_printf(&text, "; %u %s%s ", laws_id(m), laws_serves(m) ? "" : "down ", states[laws_copy_on(f, m)->state]);
         for (size_t i = 0; i < sizeof roles / sizeof roles[0]; i++)
             if (band_has(roles[i], laws_id(m))) put_u8(&text, (uint8_t) "HCEKL"[i]);
+        if (f->codes) buf_printf(&text, " %x", laws_copy_on(f, m)->intact);
     }
+    if (f->codes) buf_printf(&text, "; K %u to %u", b.kept_code.k, b.code.k);
     snprintf(out.text, sizeof out.text, "file %u (entry %" PRIu64 "%.*s)", f->number, f->range.index, (int)text.n,
              text.p);
     buf_free(&text);
@@ -169,6 +172,7 @@ static void note_needed_copies(struct laws *w, struct laws_file *f)
     {
         struct laws_copy *copy = laws_copy_on(f, m);
         bool is_assigned = all_keep_it || (b.keepers.n && band_owed_by(&b, laws_id(m)));
+        is_assigned &= !band_recodes(&b) && !copy->has_surplus;
         if (copy->state == COPY_ABSENT)
             copy->needed_at = 0;
         else if (is_assigned || m->off || (m->unreachable && laws_now(w) >= copy->excused_until))
@@ -217,22 +221,27 @@ unsigned laws_recent_target(const struct laws *w)
     return last;
 }
 
-/* Returns the copies that the cluster may count if it has read them since that time. */
-static unsigned copies_after_reading(struct laws *w, struct laws_file *f, uint64_t since)
+/* Returns the copies that the cluster may count if it has read them since that time. With `resting`, it adds those on
+ * members that have been down for a while, even with injected damage that no scrub has met. */
+static unsigned copies_after_reading(struct laws *w, struct laws_file *f, uint64_t since, bool resting)
 {
-    unsigned count = 0;
+    laws_shares shares[SIM_SERVERS_MAX] = {0};
     laws_each_machine(m, w)
     {
         const struct laws_copy *copy = laws_copy_on(f, m);
-        bool was_overlooked = laws_serves(m) && copy->state == COPY_DAMAGED && copy->damaged_at < since;
-        count += m->member && laws_now(w) < copy->excused_until && !was_overlooked;
+        const laws_shares overlooked = laws_serves(m) && copy->damaged_at < since ? copy->damaged : 0;
+        const laws_shares unmet = copy->damaged_at >= m->scrubbed_at ? copy->damaged : 0;
+        if (m->member && laws_now(w) < copy->excused_until)
+            shares[m->server->at] = copy->excused & ~overlooked;
+        else if (m->member && resting)
+            shares[m->server->at] = copy->intact | copy->hidden | unmet;
     }
-    return count;
+    return laws_equivalent(shares);
 }
 
 void laws_check_drop(struct laws *w, struct laws_file *f, const struct laws_machine *m)
 {
-    unsigned left = copies_after_reading(w, f, laws_copy_on(f, m)->needed_at);
+    unsigned left = copies_after_reading(w, f, laws_copy_on(f, m)->needed_at, false);
     if (left >= laws_recent_target(w)) return;
     laws_survey(w);
     unsigned storage = 0; /* The operator may not have seen a status since a removal lowered the target. */
@@ -244,19 +253,6 @@ void laws_check_drop(struct laws *w, struct laws_file *f, const struct laws_mach
     if (left < needed)
         laws_broken(w, LAW_NO_HARM, "%s %u deletes its intact copy and leaves %u of %u: %s",
                     m->server->witness ? "witness" : "server", laws_id(m), left, needed, laws_describe(w, f).text);
-}
-
-/* Returns the copies on members that have been down for a while, even with injected damage that no scrub has met. */
-static unsigned resting_copies(struct laws *w, struct laws_file *f)
-{
-    unsigned count = 0;
-    laws_each_machine(m, w)
-    {
-        const struct laws_copy *copy = laws_copy_on(f, m);
-        bool unmet = copy->state == COPY_DAMAGED && copy->damaged_at >= m->scrubbed_at;
-        count += m->member && (unmet || copy->state >= COPY_HIDDEN) && laws_now(w) >= copy->excused_until;
-    }
-    return count;
 }
 
 void laws_note_surplus(struct laws *w, const struct laws_machine *leaver)
@@ -281,10 +277,10 @@ void laws_check_removal(struct laws *w, const struct laws_machine *removed)
     {
         if (laws_copy_on(f, removed)->state != COPY_INTACT || f->written_at >= removed->removal_begun_at) continue;
         uint64_t since = min_u64(laws_copy_on(f, removed)->needed_at, removed->removal_begun_at + 1);
-        unsigned left = copies_after_reading(w, f, since);
+        unsigned left = copies_after_reading(w, f, since, false);
         bool becomes_last = left == 1 && !laws_copy_on(f, removed)->surplus;
         if (becomes_last && !laws_intact_copies(w, f) && was_damaged_before(w, f, removed->removal_begun_at)) left = 0;
-        if (left) left += resting_copies(w, f);
+        if (left) left = copies_after_reading(w, f, since, true);
         if (left < needed)
             laws_broken(w, LAW_NO_HARM, "the removal of %s %u leaves %u of %u copies: %s",
                         removed->server->witness ? "witness" : "server", laws_id(removed), left, needed,

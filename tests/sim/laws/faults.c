@@ -29,7 +29,7 @@ static bool has_last_copy(struct laws *w, const struct laws_machine *m)
     laws_each_file(f, w)
     {
         enum copy_state state = laws_copy_on(f, m)->state;
-        if (state != COPY_ABSENT && laws_intact_copies(w, f) <= (state == COPY_INTACT)) return true;
+        if (state != COPY_ABSENT && !laws_copies_without(w, f, m)) return true;
     }
     return false;
 }
@@ -283,8 +283,9 @@ static bool damage_blocks(struct laws *w, struct laws_fault *fault, unsigned per
     laws_each_file(f, w)
     {
         struct laws_block b;
-        if (laws_copy_on(f, m)->state != COPY_INTACT || laws_intact_copies(w, f) < 2 || f->range.n < 3 * DISK_BLOCK)
-            continue;
+        const struct laws_copy *copy = laws_copy_on(f, m);
+        bool fills_block = f->range.n >= 3 * DISK_BLOCK && copy->part.n >= 2 * DISK_BLOCK;
+        if (copy->state != COPY_INTACT || laws_intact_copies(w, f) < 2 || !fills_block) continue;
         if (!prng_chance(&w->rng, percent) || !laws_locate(m, f, f->range.n / 2, &b) || b.replayed) continue;
         /* The disks may hide this damage for a while, because they still have a copy that the node has replaced. */
         data_ranges_push(&sim_losses_of(w->cluster)->destroyed[m->server->at], f->range.index, f->range.off,

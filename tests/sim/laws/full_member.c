@@ -22,7 +22,7 @@ static void note_assignment(void *ctx, uint64_t index, uint32_t off, uint32_t le
 {
     struct trial *t = ctx;
     struct band band;
-    if (kv_offline_band(t->state, index, &band) && !band_owed_by(&band, t->server->at + 1))
+    if (kv_offline_band(t->state, index, &band) && (band.kept_code.k || !band_owed_by(&band, t->server->at + 1)))
         t->result.assigned_all = false;
 }
 

@@ -50,9 +50,17 @@ enum copy_state {
     COPY_INTACT,
 };
 
-/* One machine's copy of a file. Times are those of sim_ms(). */
+/* A set of the forms in which a machine can have a range: whole, or as a column of some code. */
+typedef uint32_t laws_shares;
+#define LAWS_WHOLE 1u
+
+/* One machine's copy or column of a file. Times are those of sim_ms(). */
 struct laws_copy {
-    enum copy_state state;
+    enum copy_state state;   /* of `part` */
+    struct node_range part;  /* its column if the band asks for one, and otherwise what it has */
+    laws_shares located, intact, damaged, hidden;
+    laws_shares excused;    /* what `excused_until` applies to */
+    bool has_surplus;       /* It has more than its column. */
     uint64_t location;      /* a hash of where it was when it was last read */
     uint64_t excused_until; /* The cluster may count it until then, because it cannot know better. */
     uint64_t damaged_at;
@@ -66,6 +74,9 @@ struct laws_copy {
 /* One extent of a present file, which is all of the file until it is changed. Clones share one record. */
 struct laws_file {
     struct node_range range;
+    struct node_range stripe; /* the live range that contains it, once its band has been coded */
+    unsigned codes; /* a bit for each K that its band has had */
+    unsigned k; /* of its keepers */
     uint64_t ino, off, len; /* the bytes of a file that depend on it */
     unsigned number;
     uint64_t written_at;
@@ -179,6 +190,7 @@ struct laws {
     uint64_t disturbed_at;         /* the time of the last fault or command */
     uint64_t fault_at;             /* when the last fault began */
     bool is_random, failing_disks;
+    bool has_coded; /* Some file has been stored only as columns. */
     bool recovered_all; /* Law 7 has read back all files of a full member. */
     bool in_trial;      /* Faults neither begin nor end, and the operator waits. */
     bool may_be_full;   /* Some storage member has been small. */
@@ -199,6 +211,7 @@ struct laws {
 static inline uint64_t laws_now(const struct laws *w) { return sim_ms(w->cluster); }
 static inline unsigned laws_id(const struct laws_machine *m) { return m->server->at + 1; }
 static inline bool laws_serves(const struct laws_machine *m) { return m->member && m->server->node && !m->unreachable; }
+static inline bool laws_draws_parity(const struct laws *w) { return w->is_random && sim_codes(w->cluster->opt.seed); }
 static inline struct laws_copy *laws_copy_on(struct laws_file *f, const struct laws_machine *m)
 {
     return &f->copies[m->server->at];
@@ -261,8 +274,11 @@ void laws_census(struct laws *w);       /* passes each copy that has vanished to
 void laws_note_space(struct laws *w);
 bool laws_lacks_next_segment(const struct laws_machine *m); /* Entries wait for one, and the disk has no space. */
 void laws_census_after_fault(struct laws *w, struct laws_machine *m);
-/* Finds the block that holds byte `off` of a running machine's copy. */
+/* Finds the block that holds byte `off` of a running machine's copy, or the corresponding byte of its column. */
 bool laws_locate(const struct laws_machine *m, const struct laws_file *f, uint32_t off, struct laws_block *out);
+/* Returns the number of copies that survive as many losses as these shares of the machines do. */
+unsigned laws_equivalent(const laws_shares shares[SIM_SERVERS_MAX]);
+unsigned laws_copies_without(struct laws *w, struct laws_file *f, const struct laws_machine *omitted); /* intact ones */
 unsigned laws_intact_copies(struct laws *w, struct laws_file *f);  /* on members that serve */
 unsigned laws_excused_copies(struct laws *w, struct laws_file *f); /* and those whose loss may be unnoticed */
 
@@ -289,6 +305,7 @@ struct change_intent laws_disk_command(struct laws_machine *m, const char *remov
 int laws_set_schedule(struct laws *w, struct kv_schedule schedule);
 void laws_schedule_snapshots(struct laws *w);
 void laws_set_copies(struct laws *w);
+void laws_set_parity(struct laws *w);
 void laws_scrub(struct laws *w);
 
 /* ---- commands.c: one command runs at a time ---- */

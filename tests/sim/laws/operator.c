@@ -112,6 +112,7 @@ void laws_set_copies(struct laws *w)
 {
     static const uint32_t choices[] = {KV_COPIES_AUTO, KV_COPIES_AUTO, KV_COPIES_ALL, 1, 2, 2, 2, 3};
     struct kv_copies settings = {.copies = choices[prng_below(&w->rng, sizeof choices / sizeof *choices)]};
+    if (laws_draws_parity(w) && prng_chance(&w->rng, 60)) settings.copies = w->view.nmembers > 4 ? 3 : 2;
     settings.min = settings.copies != 1 && prng_chance(&w->rng, 15) ? 2 : 1;
     settings.out_after_s = (uint32_t)prng_between(&w->rng, 10, 40);
     sim_say(w->cluster, "laws: copies %u, min %u, repair after %u s", settings.copies, settings.min,
@@ -121,6 +122,16 @@ void laws_set_copies(struct laws *w)
     if (!err && settings.copies != KV_COPIES_AUTO && settings.copies < w->last_target)
         w->target_seen_until[settings.copies] = laws_now(w) + LAWS_NOTICE_MS;
     laws_survey(w);
+}
+
+void laws_set_parity(struct laws *w)
+{
+    struct kv_parity parity = {.on = !w->has_coded || prng_chance(&w->rng, 70)};
+    if (parity.on && prng_chance(&w->rng, 70)) parity.columns = (uint32_t)prng_between(&w->rng, BAND_K_MIN, BAND_K_MAX);
+    if (parity.on && prng_chance(&w->rng, 30)) parity.after_s = (uint32_t)prng_between(&w->rng, 1, 40);
+    sim_say(w->cluster, "laws: parity %s, %u columns, after %u s", parity.on ? "on" : "off", parity.columns,
+            parity.after_s);
+    laws_call(w, kv_op_parity_set(parity));
 }
 
 void laws_scrub(struct laws *w)
@@ -140,6 +151,7 @@ void laws_operate(struct laws *w)
 {
     static void (*const others[])(struct laws *) = {cancel_removal, laws_set_copies, laws_set_copies, laws_scrub};
     laws_damage_before_change(w);
+    if (laws_draws_parity(w) && prng_chance(&w->rng, 30)) laws_set_parity(w);
     if (prng_chance(&w->rng, 60))
         begin_command(w);
     else

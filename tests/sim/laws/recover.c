@@ -105,9 +105,10 @@ static void stop_all(struct laws *w, const struct band_members *survivors)
     laws_census(w);
     laws_each_file(f, w)
     {
-        f->survives = false;
-        laws_each_machine(m, w) f->survives |=
-            is_among(survivors, m) && laws_copy_on(f, m)->state == COPY_INTACT && laws_copy_on(f, m)->committed;
+        laws_shares shares[SIM_SERVERS_MAX] = {0};
+        laws_each_machine(m, w) shares[m->server->at] =
+            is_among(survivors, m) && laws_copy_on(f, m)->committed ? laws_copy_on(f, m)->intact : 0;
+        f->survives = laws_equivalent(shares) > 0;
     }
     laws_disconnect(w);
     laws_each_machine(m, w)
@@ -218,7 +219,7 @@ static bool owes_all_files(struct laws *w, const struct laws_machine *m)
     struct band b;
     laws_each_file(f, w)
     {
-        if (data__band_at(m->server->node->data, f->range.index, &b) && !band_owed_by(&b, laws_id(m))) return false;
+        if (data__band_at(m->server->node->data, f->range.index, &b) && (f->k || !band_owed_by(&b, laws_id(m)))) return false;
     }
     return true;
 }

@@ -13,7 +13,7 @@ static bool is_on_stores(const struct laws_machine *m, const struct laws_file *f
 
 static bool has_last_copy(struct laws *w, const struct laws_machine *m, struct laws_file *f)
 {
-    return laws_copy_on(f, m)->state == COPY_INTACT && laws_intact_copies(w, f) == 1;
+    return laws_copy_on(f, m)->state == COPY_INTACT && !laws_copies_without(w, f, m);
 }
 
 /* It does to the marker what `join --store` does. */
@@ -41,7 +41,12 @@ struct laws_machine *laws_reinstall(struct laws *w, struct laws_machine *old)
     struct ranges before = sim_stored_ranges(old->server);
     sim_server_wipe(w->cluster, old->server->at);
     sim_record_fault(old->server, before);
-    laws_each_file(f, w) laws_copy_on(f, old)->state = COPY_ABSENT;
+    laws_each_file(f, w)
+    {
+        struct laws_copy *copy = laws_copy_on(f, old);
+        copy->state = COPY_ABSENT;
+        copy->intact = copy->damaged = copy->hidden = 0;
+    }
     for (unsigned i = 0; i < stores->n; i++)
         if (!stores->unlisted[i]) move_store(stores->disks[i], fresh->server);
     sim_disk_capacity(fresh->server->disk, LAWS_SYSTEM_BYTES);

@@ -60,12 +60,21 @@ static bool has_healthy_majority(struct laws *w)
     return healthy > voters / 2;
 }
 
-/* Returns a file that has an intact copy, but fewer copies than `wanted`. */
+/* The code changes only for members that have left, and not in a band that has lost data. */
+static unsigned possible_in_code(struct laws *w, const struct laws_file *f)
+{
+    unsigned storage = 0, healthy = count_healthy_storage(w);
+    laws_each_machine(m, w) storage += m->member && !m->server->witness && !m->draining;
+    return healthy == storage && !laws_band_of(w, f).excused.n ? healthy : band_equivalent(f->k, healthy);
+}
+
+/* Returns a file that has an intact copy, but fewer copies than `wanted` and than its code allows. */
 static struct laws_file *find_short(struct laws *w, unsigned wanted)
 {
     laws_each_file(f, w)
     {
-        if (laws_excused_copies(w, f) < wanted && laws_intact_copies(w, f)) return f;
+        const unsigned copies = laws_excused_copies(w, f);
+        if (copies < wanted && laws_intact_copies(w, f) && copies < possible_in_code(w, f)) return f;
     }
     return NULL;
 }

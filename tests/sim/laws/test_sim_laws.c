@@ -109,7 +109,7 @@ static void take_step(struct laws *w)
     laws_sleep(w, prng_below(&w->rng, longest_pause));
 }
 
-static unsigned recovered_runs, rewritten_runs, repacked_runs, lossy_runs;
+static unsigned recovered_runs, rewritten_runs, repacked_runs, lossy_runs, coded_runs;
 
 static void run_with(uint64_t seed, bool failing_disks)
 {
@@ -117,6 +117,7 @@ static void run_with(uint64_t seed, bool failing_disks)
     w->failing_disks = failing_disks;
     laws_sleep(w, 3000);
     laws_set_copies(w);
+    if (laws_draws_parity(w)) laws_set_parity(w);
     if (prng_chance(&w->rng, 60)) laws_schedule_snapshots(w);
     write_files(w);
     for (unsigned i = 0; i < STEPS; i++) take_step(w);
@@ -141,6 +142,7 @@ static void run_with(uint64_t seed, bool failing_disks)
     rewritten_runs += w->model->store->local.rewritten_bytes > 0;
     repacked_runs += w->repacked > 0;
     lossy_runs += sim_has_lost_data(w->cluster);
+    coded_runs += w->has_coded;
     recovered_runs += w->recovered_all;
     laws_free(w);
 }
@@ -162,6 +164,15 @@ static void test_laws_with_compression(void **state)
     print_message("%u runs have repacked a file\n", repacked_runs);
     if (sim_seed_count(COVERING_SEEDS) < COVERING_SEEDS) return;
     assert_true(sim_expanded_blocks() > 0 && repacked_runs >= COVERING_SEEDS / 4);
+}
+
+static void run_with_parity(uint64_t seed) { run_with(seed, seed % 5 == 0); }
+
+static void test_laws_with_parity(void **state)
+{
+    sim_seeds(SIM_PARITY_SEEDS, COVERING_SEEDS, run_with_parity);
+    print_message("%u runs have stored a file only as columns\n", coded_runs);
+    if (sim_seed_count(COVERING_SEEDS) >= COVERING_SEEDS) assert_true(coded_runs >= COVERING_SEEDS / 2);
 }
 
 static void tell_stories(const struct story *stories)
@@ -207,7 +218,7 @@ static void test_laws(void **state)
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_laws), cmocka_unit_test(test_laws_on_failing_disks),
-                                       cmocka_unit_test(test_laws_with_compression), cmocka_unit_test(test_stories)};
+                                       cmocka_unit_test(test_laws_with_compression), cmocka_unit_test(test_laws_with_parity), cmocka_unit_test(test_stories)};
     const char *only = getenv("QFS_ONLY");
     bool names_story = only && strncmp(only, "test_", strlen("test_")) != 0;
     cmocka_set_test_filter(names_story ? "test_stories" : only ? only : argv[1]);

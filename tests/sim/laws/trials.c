@@ -157,7 +157,7 @@ void laws_try_without_faulty(struct laws *w, uint32_t bytes)
 /* A copy that no route connects to the leader is like one on a machine that is off. */
 static bool has_reachable_copy(struct laws *w, struct laws_file *f)
 {
-    bool is_remote = f->copies[w->view.leader->id.value - 1].state != COPY_INTACT;
+    bool is_remote = !(f->copies[w->view.leader->id.value - 1].intact & LAWS_WHOLE);
     return laws_intact_copies(w, f) && !(is_remote && laws_is_split_pair(w));
 }
 

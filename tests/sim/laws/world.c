@@ -132,6 +132,7 @@ struct laws *laws_new(uint64_t seed, const char *layout)
     if (layout) o.members = (unsigned)strlen(layout);
     uint64_t witnesses = prng_chance(&w->rng, 60) ? prng_between(&w->rng, 1, max_u64((o.members - 1) / 2, 1)) : 0;
     w->is_random = !layout;
+    if (!layout && sim_codes(seed)) o.members = (unsigned)max_u64(o.members, 3 + witnesses);
     o.loses_bands = o.trusts_claims = !w->is_random; /* The power-cut checks would double the time of the stories. */
     o.defrag = w->is_random && seed % 3 == 0 ? KV_DEFRAG_EAGER : KV_DEFRAG_ON;
     w->cluster = sim_cluster_new(&o);
