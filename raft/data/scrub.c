@@ -215,15 +215,11 @@ static void record_progress(struct node_data *nd)
 static void omit_unfetched(struct node_data *nd)
 {
     struct scrub *s = &nd->scrub;
-    struct band b;
     uint64_t until;
     uint32_t kept = 0;
-    if (!s->nbatch) return;
-    const bool recodes = data__band_at(nd, s->batch[0].index, &b) && band_recodes(&b);
-    if (!recodes && data__owes(nd, s->batch[0].index, &until) && until >= s->batch[s->nbatch - 1].index) return;
+    if (!s->nbatch || (data__owes(nd, s->batch[0].index, &until) && until >= s->batch[s->nbatch - 1].index)) return;
     for (const struct log_range *r = s->batch; r < s->batch + s->nbatch; r++)
-        if (log_has(nd->log, r->index, r->off, r->n) || (!recodes && data__owes(nd, r->index, &until)))
-            s->batch[kept++] = *r;
+        if (log_has(nd->log, r->index, r->off, r->n) || data__owes(nd, r->index, &until)) s->batch[kept++] = *r;
     s->nbatch = kept;
 }
 
@@ -238,9 +234,11 @@ static void check_data(struct node_data *nd)
         proceed(nd);
         return;
     }
+    struct data_share share = {.data = nd, .only_owed = true}; /* A new share is read before it is confirmed. */
+    const struct log_lister lister = {data__share, &share};
     uint64_t until; /* A restart replays the entries after the checkpoint, whoever holds their data. */
     if (data__keeps(nd, s->next.index, &until) || s->next.index > data__view(nd).checkpoint)
-        s->nbatch = data__share_list(nd, &s->next, min_u64(until, last_entry(nd)), s->batch);
+        s->nbatch = log_list_used(nd->log, lister, &s->next, min_u64(until, last_entry(nd)), s->batch);
     else
         s->next = (struct log_position){.index = min_u64(until, data__view(nd).checkpoint) + 1};
     omit_unfetched(nd);
