@@ -78,6 +78,14 @@ static uint64_t limit_of(const struct recoding *r, const struct plan_band *b, un
     return r->all_fits && plan_is_too_wide(r->plan, b) ? usable : plan_minus(usable, budget_spared(budget, m));
 }
 
+/* Any other member that is short of free space regains it by compaction. */
+static plan_set squeezed(const struct budget *b)
+{
+    plan_set members = 0;
+    plan_for_each(m, budget_cramped(b)) members |= shortage_is_imposed(b->members[m].shortage) ? plan_one(m) : 0;
+    return members;
+}
+
 struct recode_options recode_options(const struct recoding *r, const struct plan_band *b, unsigned k)
 {
     const struct plan *p = r->plan;
@@ -91,13 +99,15 @@ struct recode_options recode_options(const struct recoding *r, const struct plan
 
     struct recode_options options = {0};
     const uint64_t share = plan_share(plan_live(b), k);
-    plan_for_each(m, able & ~budget_cramped(budget))
+    plan_for_each(m, able & ~squeezed(budget))
     {
         const uint64_t old = b->holders & plan_one(m) ? b->bytes : 0, peak = budget->assigned[m] + share;
-        const uint64_t capacity = plan_minus(budget->members[m].capacity, 2 * budget->segment_bytes);
+        const uint64_t capacity = plan_minus(budget->members[m].capacity, k > b->k ? 0 : 2 * budget->segment_bytes);
         if (peak > capacity || (share > old && peak - old > limit_of(r, b, k, m))) continue;
         options.takers |= plan_one(m);
-        if (r->running < RUNNING_MAX && peak + r->overlap[m] <= capacity) options.open |= plan_one(m);
+        const uint64_t unused = plan_minus(budget->members[m].free_bytes, budget_cramped_bytes(budget));
+        const bool fits_beside = peak + r->overlap[m] <= capacity && p->incoming[m] + share <= unused;
+        if (!r->running || (r->running < RUNNING_MAX && fits_beside)) options.open |= plan_one(m);
     }
     const unsigned width = plan_width(p, k), roomy = plan_count(options.takers);
     options.takers &= (plan_set)~budget->stalled;

@@ -195,7 +195,14 @@ static bool has_queued(const struct refill *r) { return r->queue_at < r->queue.n
 
 static bool is_probing(const struct refill *r) { return r->band.last && r->band.probed; }
 
-/* Returns how much more may be requested. A move, and a repair that cannot be completed, leave space for new writes. */
+static bool pass_frees_space(const struct node_data *nd)
+{
+    struct band b;
+    return nd->refill.band.last && data__band_at(nd, nd->refill.band.last, &b) && b.code.k > b.kept_code.k;
+}
+
+/* Returns how much more may be requested. A move, and a repair that cannot be completed, leave space for new writes.
+ * Coding does not, or a full cluster could not begin. */
 static uint64_t space_allowance(const struct node_data *nd)
 {
     const struct refill *r = &nd->refill;
@@ -203,7 +210,7 @@ static uint64_t space_allowance(const struct node_data *nd)
     if (is_probing(r)) return UINT64_MAX;
     if (!optional && !log_lacks(nd->log, r->missing, 0)) return UINT64_MAX;
     uint64_t room = min_u64(log_room(nd->log), LOG_CAPACITY_MAX);
-    uint64_t bytes = 2 * (room - min_u64(room, nd->cfg->log.segment_bytes));
+    uint64_t bytes = 2 * (room - min_u64(room, pass_frees_space(nd) ? 0 : nd->cfg->log.segment_bytes));
     struct repair_load load = repair_load(nd->queue, REPAIR_REFILL);
     return bytes - min_u64(bytes, load.request_bytes + load.store_bytes);
 }
@@ -286,6 +293,14 @@ static bool any_peer_up(const struct node_data *nd)
     return false;
 }
 
+/* Dropped columns leave segments partly used, and a small disk would compact those only once it is fuller than a fetch
+ * may make it. */
+static void make_room_for_columns(struct node_data *nd)
+{
+    struct band b;
+    if (nd->refill.band.last && data__band_at(nd, nd->refill.band.last, &b) && b.striped) log_make_room(nd->log);
+}
+
 static void fetch_step(struct node_data *nd)
 {
     struct refill *r = &nd->refill;
@@ -294,6 +309,7 @@ static void fetch_step(struct node_data *nd)
         walk(nd);
     }
     uint64_t allowance = has_queued(r) ? space_allowance(nd) : UINT64_MAX;
+    if (!allowance) make_room_for_columns(nd);
     r->pass.no_space |= !allowance && repair_idle(nd->queue, REPAIR_REFILL);
     bool cut_off =
         r->pass.waiting_bytes && (!any_peer_up(nd) || (r->band.last && r->pass.waiting_bytes > GIVE_UP_BYTES));

@@ -16,6 +16,7 @@
 #define FUTILE_MAX  64u                 /* even the fullest victims free six segments */
 #define FUTILE_FAILURE 16u              /* an attempt that found no space, and is repeated a second later */
 #define TIGHT_NS    (60 * NS_PER_S)     /* a snapshot that had no room comes again */
+#define MAKE_ROOM_NS (5 * NS_PER_S)
 
 void raft__gc_wake(struct log *log)
 {
@@ -275,6 +276,12 @@ void log_keep_only(struct log *log, void (*ranges)(void *arg, log_range_fn *emit
     keep_until(&x, UINT64_MAX);
     free(x.named.v);
     log->tight_until = clock_now(log->clock) + TIGHT_NS;
+    raft__gc_wake(log);
+}
+
+void log_make_room(struct log *log)
+{
+    log->tight_until = max_u64(log->tight_until, clock_now(log->clock) + MAKE_ROOM_NS);
     raft__gc_wake(log);
 }
 
