@@ -122,6 +122,7 @@ static void add_parity(struct sim_swarm *w)
     prng_seed(&r, hash_mix(w->cluster.seed + 9));
     w->cluster.placement.parity = (struct kv_parity){.on = true, .columns = (uint32_t)ONE_OF(&r, 0, 2, 4)};
     w->cluster.placement.parity.after_s = (uint32_t)ONE_OF(&r, 0, 0, 2);
+    if (w->cluster.placement.copies == 1) w->cluster.placement.copies = 2;
 }
 
 void sim_swarm_draw(uint64_t seed, const sim_fault_set *only, sim_fault_set also, struct sim_swarm *out)

@@ -21,7 +21,8 @@ bool sim_has_lost_data(struct sim_cluster *c)
 }
 
 /* Opens the remains at their first use. */
-static bool stores_column(const struct sim_server *s, struct sim_remains *remains, struct stripe stripe, unsigned column)
+static bool stores_column(const struct sim_server *s, struct sim_remains *remains, struct stripe stripe,
+                          unsigned column)
 {
     if (!s->incarnation || sim_losses_of(s->cluster)->removed[s->at]) return false;
     if (!remains->world) sim_remains_open(remains, s);
@@ -38,7 +39,8 @@ static bool stores(const struct sim_server *s, struct sim_remains *remains, stru
     return stores_column(s, remains, (struct stripe){r, b.kept_code.k}, (unsigned)column);
 }
 
-static void add_columns(const struct sim_server *s, struct sim_remains *remains, struct stripe stripe, struct ranges *set)
+static void add_columns(const struct sim_server *s, struct sim_remains *remains, struct stripe stripe,
+                        struct ranges *set)
 {
     for (unsigned column = 0; remains->log && stripe.k && column < RAFT_PEERS_MAX; column++) {
         const struct node_range r = stripe_column(stripe, column);

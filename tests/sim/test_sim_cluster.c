@@ -376,6 +376,16 @@ static void test_compression(void **state)
     assert_true(sim_expanded_blocks() > 0);
 }
 
+/* Every eighth seed leaves its bands to the placement policy. */
+static void placed_with_parity(uint64_t n) { swarm(SIM_PARITY_SEEDS + n / 12 * 200 + n % 12 * 8 + 7); }
+
+static void test_parity(void **state)
+{
+    const uint64_t before = sums.trims;
+    sim_seeds(0, 4, placed_with_parity);
+    assert_true(sums.trims > before || sim_seed_count(4) < 4);
+}
+
 /* Leaders change all the time while clients die: whoever leads in the end has cleaned up after them. */
 static void deposed(uint64_t seed)
 {
@@ -405,6 +415,7 @@ int main(void)
         cmocka_unit_test(test_churn),
         cmocka_unit_test(test_features),
         cmocka_unit_test(test_compression),
+        cmocka_unit_test(test_parity),
         cmocka_unit_test(test_swarm),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

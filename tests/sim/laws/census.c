@@ -179,7 +179,9 @@ bool laws_locate(const struct laws_machine *m, const struct laws_file *f, uint32
 
 /* ---- shares: the bit of a whole copy is followed by those of the columns of each code ---- */
 
-#define each_share(share, set) for (unsigned share = 0; (set) >> (share); (share)++) if ((set) >> (share) & 1)
+#define each_share(share, set)                                                                                         \
+    for (unsigned share = 0; (set) >> (share); (share)++)                                                              \
+        if ((set) >> (share)&1)
 
 static unsigned share_of(unsigned k, unsigned column) { return k ? 1 + (k - BAND_K_MIN) * RAFT_PEERS_MAX + column : 0; }
 static unsigned column_of(unsigned share) { return (share - 1) % RAFT_PEERS_MAX; }
@@ -205,13 +207,15 @@ unsigned laws_equivalent(const laws_shares shares[SIM_SERVERS_MAX])
     }
     for (unsigned k = BAND_K_MIN; columns && k <= BAND_K_MAX; k++) {
         unsigned machines = 0, different = (unsigned)__builtin_popcount(columns & columns_of(k));
-        for (unsigned i = 0; i < SIM_SERVERS_MAX; i++) machines += !(shares[i] & LAWS_WHOLE) && shares[i] & columns_of(k);
+        for (unsigned i = 0; i < SIM_SERVERS_MAX; i++)
+            machines += !(shares[i] & LAWS_WHOLE) && shares[i] & columns_of(k);
         coded = (unsigned)max_u64(coded, plan_minus(min_u64(machines, different) + 1, k));
     }
     return whole + coded;
 }
 
-static enum copy_state read_share(struct laws *w, const struct laws_machine *m, const struct laws_file *f, unsigned share)
+static enum copy_state read_share(struct laws *w, const struct laws_machine *m, const struct laws_file *f,
+                                  unsigned share)
 {
     const struct node_range r = range_of(f, share);
     uint8_t *parity = log_is_parity(r.off) ? xmalloc(r.n) : NULL;

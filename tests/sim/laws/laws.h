@@ -56,8 +56,8 @@ typedef uint32_t laws_shares;
 
 /* One machine's copy or column of a file. Times are those of sim_ms(). */
 struct laws_copy {
-    enum copy_state state;   /* of `part` */
-    struct node_range part;  /* its column if the band asks for one, and otherwise what it has */
+    enum copy_state state;  /* of `part` */
+    struct node_range part; /* its column if the band asks for one, and otherwise what it has */
     laws_shares located, intact, damaged, hidden;
     laws_shares excused;    /* what `excused_until` applies to */
     bool has_surplus;       /* It has more than its column. */
@@ -75,9 +75,9 @@ struct laws_copy {
 struct laws_file {
     struct node_range range;
     struct node_range stripe; /* the live range that contains it, once its band has been coded */
-    unsigned codes; /* a bit for each K that its band has had */
-    unsigned k; /* of its keepers */
-    uint64_t ino, off, len; /* the bytes of a file that depend on it */
+    unsigned codes;           /* a bit for each K that its band has had */
+    unsigned k;               /* of its keepers */
+    uint64_t ino, off, len;   /* the bytes of a file that depend on it */
     unsigned number;
     uint64_t written_at;
     bool survives; /* A survivor had an intact copy before the last recovery. */
@@ -190,7 +190,7 @@ struct laws {
     uint64_t disturbed_at;         /* the time of the last fault or command */
     uint64_t fault_at;             /* when the last fault began */
     bool is_random, failing_disks;
-    bool has_coded; /* Some file has been stored only as columns. */
+    bool has_coded;     /* Some file has been stored only as columns. */
     bool recovered_all; /* Law 7 has read back all files of a full member. */
     bool in_trial;      /* Faults neither begin nor end, and the operator waits. */
     bool may_be_full;   /* Some storage member has been small. */

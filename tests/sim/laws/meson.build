@@ -15,6 +15,7 @@ sim_laws_sources = files(
   'model.c',
   'model_stories.c',
   'operator.c',
+  'parity_stories.c',
   'reads.c',
   'recover.c',
   'recover_stories.c',

@@ -219,7 +219,8 @@ static bool owes_all_files(struct laws *w, const struct laws_machine *m)
     struct band b;
     laws_each_file(f, w)
     {
-        if (data__band_at(m->server->node->data, f->range.index, &b) && (f->k || !band_owed_by(&b, laws_id(m)))) return false;
+        if (data__band_at(m->server->node->data, f->range.index, &b) && (f->k || !band_owed_by(&b, laws_id(m))))
+            return false;
     }
     return true;
 }

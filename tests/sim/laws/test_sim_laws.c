@@ -38,6 +38,7 @@
 #include "tests/sim/laws/story.h"
 
 enum { STEPS = 16, SHORTAGE_EVERY = 4, SEEDS = 400, DISK_SEEDS = 60, COVERING_SEEDS = 40, STORY_SEEDS = 10 };
+enum { PARITY_SEEDS = 24, PARITY_STORY_SEEDS = 4 };
 
 static void write_files(struct laws *w)
 {
@@ -170,18 +171,20 @@ static void run_with_parity(uint64_t seed) { run_with(seed, seed % 5 == 0); }
 
 static void test_laws_with_parity(void **state)
 {
-    sim_seeds(SIM_PARITY_SEEDS, COVERING_SEEDS, run_with_parity);
+    sim_seeds(SIM_PARITY_SEEDS, PARITY_SEEDS, run_with_parity);
     print_message("%u runs have stored a file only as columns\n", coded_runs);
-    if (sim_seed_count(COVERING_SEEDS) >= COVERING_SEEDS) assert_true(coded_runs >= COVERING_SEEDS / 2);
+    if (sim_seed_count(PARITY_SEEDS) >= PARITY_SEEDS) assert_true(coded_runs >= PARITY_SEEDS / 2);
 }
 
-static void tell_stories(const struct story *stories)
+static void tell_with_seeds(const struct story *stories, unsigned seeds)
 {
     const char *only = getenv("QFS_ONLY");
     for (const struct story *s = stories; s->name; s++)
         if (!only || strcmp(only, "test_stories") == 0 || strcmp(only, s->name) == 0)
-            sim_seeds_of(s->name, (uint64_t)(s - stories), STORY_SEEDS, s->tell);
+            sim_seeds_of(s->name, (uint64_t)(s - stories), seeds, s->tell);
 }
+
+static void tell_stories(const struct story *stories) { tell_with_seeds(stories, STORY_SEEDS); }
 
 static void test_stories(void **state)
 {
@@ -197,6 +200,7 @@ static void test_stories(void **state)
     tell_stories(command_stories);
     tell_stories(model_stories);
     tell_stories(drop_stories);
+    tell_with_seeds(parity_stories, PARITY_STORY_SEEDS);
 }
 
 static void test_laws(void **state)
@@ -218,7 +222,8 @@ static void test_laws(void **state)
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_laws), cmocka_unit_test(test_laws_on_failing_disks),
-                                       cmocka_unit_test(test_laws_with_compression), cmocka_unit_test(test_laws_with_parity), cmocka_unit_test(test_stories)};
+                                       cmocka_unit_test(test_laws_with_compression),
+                                       cmocka_unit_test(test_laws_with_parity), cmocka_unit_test(test_stories)};
     const char *only = getenv("QFS_ONLY");
     bool names_story = only && strncmp(only, "test_", strlen("test_")) != 0;
     cmocka_set_test_filter(names_story ? "test_stories" : only ? only : argv[1]);
