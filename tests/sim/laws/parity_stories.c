@@ -158,6 +158,23 @@ static void trickle_is_coded_in_few_bands(uint64_t seed)
     story_end(w);
 }
 
+/* Neighbours had their copies on different members, so their columns differ. */
+static void emptied_bands_merge(uint64_t seed)
+{
+    struct laws *w = begin_coded(seed, "0000", 0, 2);
+    for (unsigned i = 0; i < 6; i++, laws_sleep(w, 5000)) {
+        REQUIRE(w, laws_write(w, KIB) == 0);
+        story_write(w, 6 * FILE_BYTES);
+    }
+    set_columns(w, 3);
+    await_code(w, 3, 2);
+    for (unsigned i = w->nfiles; i-- > 0;)
+        if (i < w->nfiles && w->files[i].range.n > KIB && laws_delete(w, &w->files[i]) == 0) i = w->nfiles;
+    laws_sleep(w, CODING_MS / 2);
+    REQUIRE(w, w->nfiles == 6 && has_code(w, 3, 2) && laws_copies(w)->bands == 1);
+    story_end(w);
+}
+
 /* ---- failures ---- */
 
 static void dead_holder_is_replaced_without_a_spare(uint64_t seed)
@@ -250,6 +267,18 @@ static void return_to_copies_leaves_space_for_writes(uint64_t seed)
     story_end(w);
 }
 
+/* The data would not fit in copies on the three members that remain. */
+static void removal_narrows_a_code_on_full_disks(uint64_t seed)
+{
+    struct laws *w = begin_small(seed, "0000", 2);
+    set_columns(w, 3);
+    story_write(w, 66 * LAWS_SEGMENT);
+    await_code(w, 3, 2);
+    laws_require_success(w, (struct change_intent){CHANGE_REMOVE, .leaves = 1 + seed % 4});
+    REQUIRE(w, has_code(w, 2, 2));
+    story_end(w);
+}
+
 const struct story parity_stories[] = {
     {STORY(code_follows_the_members)},
     {STORY(change_of_code_is_killed_at_any_step)},
@@ -262,5 +291,7 @@ const struct story parity_stories[] = {
     {STORY(frozen_holder_delays_no_read)},
     {STORY(full_cluster_codes_and_keeps_its_snapshots)},
     {STORY(return_to_copies_leaves_space_for_writes)},
+    {STORY(emptied_bands_merge)},
+    {STORY(removal_narrows_a_code_on_full_disks)},
     {0},
 };
