@@ -180,8 +180,7 @@ bool laws_locate(const struct laws_machine *m, const struct laws_file *f, uint32
 /* ---- shares: the bit of a whole copy is followed by those of the columns of each code ---- */
 
 #define each_share(share, set)                                                                                         \
-    for (unsigned share = 0; (set) >> (share); (share)++)                                                              \
-        if ((set) >> (share)&1)
+    for (unsigned rest_ = (set), share; rest_ && ((share) = (unsigned)__builtin_ctz(rest_), true); rest_ &= rest_ - 1)
 
 static unsigned share_of(unsigned k, unsigned column) { return k ? 1 + (k - BAND_K_MIN) * RAFT_PEERS_MAX + column : 0; }
 static unsigned column_of(unsigned share) { return (share - 1) % RAFT_PEERS_MAX; }
@@ -286,6 +285,7 @@ static void examine(struct laws *w, const struct laws_machine *m, struct laws_fi
         copy->excused_until = laws_now(w) + LAWS_NOTICE_MS;
         copy->excused = copy->located;
     }
+    if (state == COPY_HIDDEN) copy->excused |= copy->hidden; /* So was a new column, which gains no further time. */
     copy->state = state;
     copy->location = location;
     copy->dropped &= state == COPY_ABSENT;
