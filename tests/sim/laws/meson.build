@@ -10,6 +10,7 @@ sim_laws_sources = files(
   'faults.c',
   'finish.c',
   'full_member.c',
+  'holder_stories.c',
   'limit_stories.c',
   'log_stories.c',
   'model.c',

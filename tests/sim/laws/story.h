@@ -24,6 +24,7 @@ extern const struct story log_stories[];
 extern const struct story space_stories[];
 extern const struct story endurance_stories[];
 extern const struct story recover_stories[];
+extern const struct story holder_stories[];
 extern const struct story limit_stories[];
 extern const struct story claim_stories[];
 extern const struct story command_stories[];

@@ -19,6 +19,7 @@
  *    `recover` runs on a copy of its disks. All file data is then intact, unless a fault has kept data from that
  *    member. Its status must then say so, and a full member must keep a whole scheduled snapshot. At least a third of
  *    the runs must read back such a member. `sim-full-member` adds overwrites behind a slow link.
+ *    For coded data, any K holders of a band suffice (holder_stories.c).
  * 8. A restart changes no decision. Only stories check this (restart_stories.c). In random runs, restarts are a
  *    fault like any other.
  * 9. One user cannot stop the others. `sim-memory` grows each kind of metadata until it is refused. The maps stay
@@ -195,6 +196,7 @@ static void test_stories(void **state)
     tell_stories(space_stories);
     tell_stories(endurance_stories);
     tell_stories(recover_stories);
+    tell_stories(holder_stories);
     tell_stories(limit_stories);
     tell_stories(claim_stories);
     tell_stories(command_stories);
