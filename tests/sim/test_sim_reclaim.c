@@ -289,6 +289,8 @@ static void regain_when_full(uint32_t percent)
 
 static void test_a_full_cluster_regains_large_holes(void **unused) { regain_when_full(70); }
 
+static void test_a_full_cluster_regains_small_holes(void **unused) { regain_when_full(20); }
+
 static void test_df_offers_no_moved_data_that_a_snapshot_protects(void **unused)
 {
     struct buf schedule = {0};
@@ -317,6 +319,7 @@ int main(void)
         STORY(restarts_and_new_leaders_continue),
         STORY(no_move_takes_more_space_for_a_week),
         STORY(a_full_cluster_regains_large_holes),
+        STORY(a_full_cluster_regains_small_holes),
         STORY(df_offers_no_moved_data_that_a_snapshot_protects),
     };
     cmocka_set_test_filter(getenv("QFS_ONLY"));

@@ -35,7 +35,7 @@ struct kv__reclaim {
     uint64_t slight, slight_found; /* remnants that stay, by the last survey and by the running one */
     uint64_t ahead, ahead_after;   /* bytes of growing moves that are not coded yet, and an entry before those moves */
     uint64_t awaited_bytes;        /* of a move that the logs could not take */
-    bool is_moving;
+    bool is_moving, is_growing;
     uint64_t started;
     struct buf plan;
     struct kv__rewrite rewrite;
@@ -110,10 +110,14 @@ void kv__reclaim_finished(struct kv__reclaim *r)
 
 static void propose(struct kv__rewrite *rewrite, const struct kv_op *op)
 {
-    if (!rewrite->err && is_enabled(rewrite->server))
-        kv__propose_own(rewrite->server, op);
-    else
-        kv__reclaim_finished(container_of(rewrite, struct kv__reclaim, rewrite));
+    struct kv__reclaim *r = container_of(rewrite, struct kv__reclaim, rewrite);
+    if (rewrite->err || !is_enabled(r->server)) {
+        kv__reclaim_finished(r);
+        return;
+    }
+    if (!r->ahead) r->ahead_after = r->server->store->local.applied;
+    if (r->is_growing) r->ahead += op->data.n;
+    kv__propose_own(r->server, op);
 }
 
 static void start_move(struct kv__reclaim *r, struct fs_remnant_range range)
@@ -126,8 +130,7 @@ static void start_move(struct kv__reclaim *r, struct fs_remnant_range range)
         r->awaited_bytes = range.len - range.unused;
         continue_in(r, PAUSE_NS);
     } else {
-        if (!r->ahead) r->ahead_after = r->server->store->local.applied;
-        if (grows(&b, range)) r->ahead += range.len - range.unused;
+        r->is_growing = grows(&b, range);
         r->is_moving = true;
         r->started = clock_now(r->server->clock);
         r->rewrite = (struct kv__rewrite){.server = r->server, .code = KV_MOVE, .ready = propose};

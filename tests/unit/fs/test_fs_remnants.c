@@ -61,17 +61,28 @@ static void change(struct world *w, struct prng rng)
     const uint64_t tag = fs->newest.id && prng_chance(&rng, 50) ? fs_snapshot_tag(fs->newest.id) : 0;
     fs->freed = prng_chance(&rng, 20) ? UINT32_MAX : 0; /* A busy entry leaves extents to the sweep. */
     switch (prng_below(&rng, 10)) {
-    case 0: fs_fallocate(fs, &w->ctx, ino, PUNCH, off, len, NULL); break;
-    case 1: fs_setattr(fs, &w->ctx, ino, FS_SET_SIZE, &(struct fs_attr){.size = off}, NULL); break;
-    case 2: fs_copy_range(fs, &w->ctx, other | tag, prng_below(&rng, SPAN), ino, off, len, NULL); break;
-    case 3: toggle_snapshot(w, slice_of("snap", 1 + prng_below(&rng, 3))); break;
+    case 0:
+        fs_fallocate(fs, &w->ctx, ino, PUNCH, off, len, NULL);
+        break;
+    case 1:
+        fs_setattr(fs, &w->ctx, ino, FS_SET_SIZE, &(struct fs_attr){.size = off}, NULL);
+        break;
+    case 2:
+        fs_copy_range(fs, &w->ctx, other | tag, prng_below(&rng, SPAN), ino, off, len, NULL);
+        break;
+    case 3:
+        toggle_snapshot(w, slice_of("snap", 1 + prng_below(&rng, 3)));
+        break;
     case 4:
         fs_unpin(fs, 1);
         if (prng_chance(&rng, 30)) fs_pin(fs, 1, w->entries - 1);
         break;
     case 5:
-    case 6: fs_sweep(fs); break;
-    default: write_some(w, &rng, ino, off, len);
+    case 6:
+        fs_sweep(fs);
+        break;
+    default:
+        write_some(w, &rng, ino, off, len);
     }
 }
 
@@ -296,6 +307,48 @@ static void test_very_many_clones_take_several_moves(void **state)
     world_free(w);
 }
 
+static void test_a_write_and_a_clone_overtake_the_survey(void **state)
+{
+    static const uint8_t old[2 * PAGE] = {1}, newer[PAGE] = {2};
+    struct world *w = new_world(true);
+    struct mover m = {.world = w};
+    for (unsigned i = 0; i < 2; i++) {
+        assert_int_equal(world_write(w, files[i], 0, old, sizeof old), 0);
+        striped_below = w->entries;
+        assert_int_equal(fs_setattr(&w->fs, &w->ctx, files[i], FS_SET_SIZE, &(struct fs_attr){.size = PAGE}, NULL), 0);
+    }
+    while (plan_move(&m) == FS_SURVEY_BUSY) continue;
+    assert_int_equal(m.data.n, PAGE);
+    assert_int_equal(world_write(w, files[0], 0, newer, PAGE), 0);
+    assert_int_equal(fs_copy_range(&w->fs, &w->ctx, files[1], 0, files[2], 0, PAGE / 2, NULL), PAGE / 2);
+    assert_int_equal(fs_copy_range(&w->fs, &w->ctx, files[1], PAGE / 2, files[2], PAGE / 2, PAGE, NULL), PAGE / 2);
+    finish_survey(&m);
+    finish_survey(&m);
+    world_expect(w, files[0], newer, PAGE);
+    world_expect(w, files[2], old, PAGE);
+    assert_int_equal(w->live_bytes, 2 * PAGE);
+    world_free(w);
+}
+
+/* A standby imports many files with one entry. */
+static void test_a_deleted_neighbour_is_freed(void **state)
+{
+    static uint8_t data[FILES][PAGE];
+    struct world *w = new_world(true);
+    for (int i = 0; i < FILES; i++) memset(data[i], 'a' + i, PAGE);
+    struct fs_loc loc = world_log(w, slice_of(data, sizeof data));
+    for (unsigned i = 0; i < FILES; i++, loc.off += PAGE)
+        assert_int_equal(fs_write(&w->fs, &w->ctx, files[i], 0, false, slice_of(data[i], PAGE), loc, NULL, NULL), 0);
+    striped_below = w->entries;
+    assert_int_equal(fs_unlink(&w->fs, &w->ctx, FS_ROOT_INO, S("b"), false), 0);
+    assert_int_equal(w->live_bytes, sizeof data);
+    finish_survey(&(struct mover){.world = w});
+    assert_int_equal(w->live_bytes, sizeof data - PAGE);
+    world_expect(w, files[0], data[0], PAGE);
+    world_expect(w, files[2], data[2], PAGE);
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -304,6 +357,8 @@ int main(void)
         cmocka_unit_test(test_moves_free_every_remnant_and_keep_all_sharing),
         cmocka_unit_test(test_an_outdated_plan_changes_no_contents),
         cmocka_unit_test(test_very_many_clones_take_several_moves),
+        cmocka_unit_test(test_a_write_and_a_clone_overtake_the_survey),
+        cmocka_unit_test(test_a_deleted_neighbour_is_freed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
