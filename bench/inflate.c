@@ -1,10 +1,13 @@
-/* inflate.c - gives a stopped node the metadata of terabytes, for bench/run terabytes.
+/* inflate.c - gives a stopped node the metadata of terabytes, for bench/run terabytes and parity.
  *
  * The directory gets a checkpoint with the state of a copy of itself, plus files of 1 GiB that were written in calls of
- * 1 MiB, one per log entry. Their segments are links to sparse files, so the added data must never be read. */
+ * 1 MiB, one per log entry. Their segments are links to sparse files, so the added data must never be read.
+ *
+ * With a layout, the node is the first of five members, and each file is a band with three copies or 3+2 columns. */
 #include "admin/client/cluster.h"
 #include "kv/store/store.h"
 #include "raft/log/log_priv.h"
+#include "raft/stripe.h"
 
 #include <fcntl.h>
 #include <inttypes.h>
@@ -14,12 +17,15 @@
 enum {
     EXTENT_BYTES = MIB,
     COMMAND_HEAD = 80, /* the bytes of an entry before its data */
-    EXTENT_PAGES = (EXTENT_BYTES + COMMAND_HEAD + BATCH_HEAD + RECORD_HEAD + PAGE_DATA - 1) / PAGE_DATA,
     SEGMENT_PAGES = 16 * MIB / PAGE_BYTES,
-    EXTENTS_PER_SEGMENT = (SEGMENT_PAGES - 1) / EXTENT_PAGES,
     EXTENTS_PER_FILE = 1024,
     LINKS_MAX = 60000, /* ext4 allows 65,000 */
+    MEMBERS = 5,
+    COPIES = 3,
+    DATA_COLUMNS = MEMBERS - COPIES + 1,
 };
+
+enum layout { LAYOUT_ALL, LAYOUT_COPIES, LAYOUT_COLUMNS };
 
 struct inflation {
     struct io_loop *loop;
@@ -28,7 +34,9 @@ struct inflation {
     struct buf members; /* the first block of the checkpoint */
     struct log *log;
     int directory;
+    enum layout layout;
     uint64_t segments;
+    uint32_t slot, page; /* of the next piece */
     char linked[DISK_NAME_MAX];
     bool committed;
 };
@@ -100,24 +108,66 @@ static uint64_t add_file(struct inflation *in, const struct fs_ctx *ctx, uint64_
     return attr.ino;
 }
 
+static void add_piece(struct inflation *in, struct node_range range)
+{
+    const uint32_t pages = (range.n + BATCH_HEAD + RECORD_HEAD + PAGE_DATA - 1) / PAGE_DATA;
+    if (!in->page || in->page + pages > SEGMENT_PAGES) {
+        in->slot = add_segment(in)->slot;
+        in->page = 1;
+    }
+    struct piece piece = {
+        .off = range.off, .len = range.n, .seg = in->slot, .pos = in->page * PAGE_DATA + BATCH_HEAD + RECORD_HEAD};
+    raft__place_put(in->log, &in->log->staged, range.index, &piece, 1, SEG_NONE);
+    in->page += pages;
+}
+
+/* Assigns the band to `count` consecutive members, and lets them confirm it. */
+static void settle(struct inflation *in, struct band *b, uint64_t from, unsigned count, unsigned k)
+{
+    struct band_members holders = {0};
+    struct buf claim = {0};
+    const uint64_t index = b->last + 1;
+    for (unsigned i = 0; i < count; i++) band_add(&holders, 1 + (from + i) % MEMBERS);
+    struct kv_op op = kv_op_band_code(b->first, b->last, &holders, k, index);
+    kv__bands_exec(in->store, &op, index);
+    band_claim_encode(&(struct band_claim){.last = b->last, .generation = index, .holding = BAND_COMPLETE}, &claim);
+    for (unsigned i = 0; i < count; i++) {
+        op = kv_op_band_confirm(holders.ids[i], buf_slice(&claim));
+        kv__bands_exec(in->store, &op, index);
+    }
+    buf_free(&claim);
+    check(kv__band_from(in->store->map, b->last, b) && band_settled(b) && b->kept_code.k == k);
+}
+
+static void add_share(struct inflation *in, uint64_t first, uint64_t last, uint64_t number)
+{
+    struct band b = {.first = kv__bands_open_first(in->store), .last = last};
+    if (in->layout != LAYOUT_ALL) settle(in, &b, number, COPIES, 0);
+    if (in->layout == LAYOUT_COLUMNS) {
+        settle(in, &b, number, 1 + number % 2, 0); /* The keepers take the parity, so this varies the node's column. */
+        settle(in, &b, number, MEMBERS, DATA_COLUMNS);
+    }
+    for (uint64_t index = first; index <= last; index++) {
+        const struct stripe stripe = {{index, COMMAND_HEAD, EXTENT_BYTES}, b.kept_code.k};
+        if (stripe.k)
+            add_piece(in, stripe_column(stripe, (unsigned)band_kept_column(&b, 1)));
+        else if (!b.keepers.n || band_has(&b.keepers, 1))
+            add_piece(in, (struct node_range){index, 0, COMMAND_HEAD + EXTENT_BYTES});
+    }
+}
+
 static void add_extents(struct inflation *in, uint64_t first_index, uint64_t count)
 {
     static const uint8_t zeros[EXTENT_BYTES];
     struct fs_ctx ctx = {.now = in->store->wall};
-    const struct seg *segment = NULL;
-    uint64_t ino = 0;
-    for (uint64_t i = 0; i < count; i++) {
-        if (i % EXTENTS_PER_FILE == 0) ino = add_file(in, &ctx, i / EXTENTS_PER_FILE);
-        if (i % EXTENTS_PER_SEGMENT == 0) segment = add_segment(in);
-        struct fs_loc loc = {first_index + i, COMMAND_HEAD};
-        uint32_t page = (uint32_t)(1 + i % EXTENTS_PER_SEGMENT * EXTENT_PAGES);
-        struct piece piece = {.len = EXTENT_BYTES + COMMAND_HEAD,
-                              .seg = segment->slot,
-                              .pos = page * PAGE_DATA + BATCH_HEAD + RECORD_HEAD};
-        uint64_t off = i % EXTENTS_PER_FILE * EXTENT_BYTES;
-        require(fs_write(&in->store->fs, &ctx, ino, off, false, slice_of(zeros, sizeof zeros), loc, NULL, NULL),
-                "write");
-        raft__place_put(in->log, &in->log->staged, loc.index, &piece, 1, SEG_NONE);
+    for (uint64_t done = 0; done < count; done += EXTENTS_PER_FILE) {
+        const uint64_t number = done / EXTENTS_PER_FILE, ino = add_file(in, &ctx, number);
+        const uint64_t first = first_index + done, extents = min_u64(count - done, EXTENTS_PER_FILE);
+        for (uint64_t i = 0; i < extents; i++)
+            require(fs_write(&in->store->fs, &ctx, ino, i * EXTENT_BYTES, false, slice_of(zeros, sizeof zeros),
+                             (struct fs_loc){first + i, COMMAND_HEAD}, NULL, NULL),
+                    "write");
+        add_share(in, first, first + extents - 1, number);
     }
 }
 
@@ -150,8 +200,10 @@ int main(int argc, char **argv)
     static struct inflation in;
     uint64_t extents, index, term;
     uint32_t blocks;
-    if (argc != 4 || !parse_u64(argv[3], &extents) || extents == 0)
-        return usage_error("inflate", "usage: inflate COPY DIRECTORY MIB");
+    if (argc == 5 && strcmp(argv[4], "copies") == 0) in.layout = LAYOUT_COPIES;
+    if (argc == 5 && strcmp(argv[4], "columns") == 0) in.layout = LAYOUT_COLUMNS;
+    if (argc != (in.layout == LAYOUT_ALL ? 4 : 5) || !parse_u64(argv[3], &extents) || extents == 0)
+        return usage_error("inflate", "usage: inflate COPY DIRECTORY MIB [copies|columns]");
     in.loop = io_loop_new();
     in.store = kv__store_new(&(struct kv__store_cb){0});
     io_trace_fd(&in.trace, STDERR_FILENO, TRACE_ERROR);

@@ -33,10 +33,10 @@ def with_nodes(settings: Settings, count: int) -> Settings:
 
 
 class Lone(Observed):
-    """One node. It must not scrub, because the inflated data does not exist."""
+    """One node, whose peers stop when it is inflated. It must not scrub, because the inflated data does not exist."""
 
-    def __init__(self, root: Path, settings: Settings) -> None:
-        super().__init__("default", root, with_nodes(settings, 1))
+    def __init__(self, root: Path, settings: Settings, members: int = 1) -> None:
+        super().__init__("default", root, with_nodes(settings, members))
         self.data = root / "n1"
         self.use_options("--checkpoint", "1000", "--eager")
 
@@ -64,13 +64,14 @@ class Lone(Observed):
             before = now
             time.sleep(QUIET_SECONDS)
 
-    def inflate(self, size: float) -> None:
+    def inflate(self, size: float, *layout: str) -> None:
         for _ in range(10):
             run(self.program, "kv", "put", "-C", self.members, "key", "x" * 200)
-        self.wait_for_member("a checkpoint", lambda member: member["checkpoint"])
-        self.kill_node(1)
+        self.wait_for_member("a checkpoint", lambda member: member["id"] == 1 and member["checkpoint"])
+        for node in list(self.nodes):
+            self.kill_node(node)
         shutil.copytree(self.data, self.root / "copy")
-        run(self.build / "bench/inflate", self.root / "copy", self.data, max(1, int(size * TB / MIB)))
+        run(self.build / "bench/inflate", self.root / "copy", self.data, max(1, int(size * TB / MIB)), *layout)
 
     def restart(self, *options: str) -> float:
         """Returns the processor time until the node listens."""
@@ -81,7 +82,8 @@ class Lone(Observed):
         while not self.listens():
             time.sleep(0.02)
         seconds = cpu_seconds(self.nodes[1])
-        self.facts()
+        if len(self.addresses) == 1:
+            self.facts()
         self.wait_until_quiet()
         return seconds
 
