@@ -154,7 +154,8 @@ static void begin_with(uint64_t seed, const char *title, uint32_t copies, unsign
     attach(&w.a, 0, true);
     attach(&w.b, 1, true);
     attach(&w.backup, 2, false);
-    run(kv_op_copies_set(&(struct kv_copies){copies, 1, OUT_AFTER_S, 0}, KV_COPIES_SET_ALL));
+    const struct kv_copies settings = {.copies = copies, .min = 1, .out_after_s = OUT_AFTER_S};
+    run(kv_op_copies_set(&settings, KV_COPIES_SET_ALL));
     sim_sleep(w.c, 4000);
     w.empty = df();
     REQUIRE(w.empty > DISK_BYTES / 4 * 3);
