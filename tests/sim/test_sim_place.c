@@ -163,7 +163,8 @@ static struct kv_statfs df(void)
 
 static void set_copies(uint32_t copies, uint32_t min, uint32_t out_after_s)
 {
-    REQUIRE(ask(kv_op_copies_set(&(struct kv_copies){copies, min, out_after_s, 0}, KV_COPIES_SET_ALL)) == 0);
+    const struct kv_copies settings = {.copies = copies, .min = min, .out_after_s = out_after_s};
+    REQUIRE(ask(kv_op_copies_set(&settings, KV_COPIES_SET_ALL)) == 0);
     sim_sleep(rig.c, 2000);
 }
 
