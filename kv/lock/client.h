@@ -66,6 +66,10 @@ struct lock_file {
     } delegation;
     struct lock_reading reading;
     struct {
+        uint8_t steps; /* its requests after the first, up to a limit */
+        uint8_t flags; /* TRANSACTION_* in file.c */
+    } transaction;
+    struct {
         struct omap *refusals; /* handle to the name of the mount that refused it, empty for this one; may be NULL */
         uint64_t reported, quiet_until; /* the hash of the last name that was reported, and when to repeat it */
     } database;

@@ -7,6 +7,10 @@
  * runs, or after 10 idle seconds. After contention it pauses before it asks for that delegation again. Closing a
  * file without holding a lock on it never contacts the cluster.
  *
+ * A *transaction* lasts from the mount's first lock on a file until it holds none. One of SQLite makes nine requests.
+ * During the pause, a mount that expects such a transaction still asks for the table, but returns it as soon as it is
+ * empty. That takes two commits, and the next mount needs no recall.
+ *
  * The store must assume that every request conflicts with a silent mount's delegation. A mount that holds locks
  * therefore returns a table after one idle second, unless it has an exclusive lock on that whole file. To bound the
  * nodes' memory, a mount's tables have about 32,768 records at most, and the leader delegates none near the memory
@@ -22,6 +26,9 @@
 #define CACHED_FILES_MAX 4096U /* beyond this many files, no delegation is requested and no idle file is kept */
 /* The nodes cannot refuse a returned table for lack of memory, so a mount's tables are limited to this total. */
 #define CACHED_RECORDS_MAX ((size_t)2 * KV_LOCKS_MAX)
+
+enum { LONG_STEPS = 2 }; /* A lock and its unlock cost two commits anyway. */
+enum { TRANSACTION_WRITES = 1, TRANSACTION_FOLLOWS_WRITE = 2, TRANSACTION_RECALLED = 4 };
 
 static bool has_many_records(const struct kv_locks *locks) { return locks->delegated_records > CACHED_RECORDS_MAX; }
 
@@ -48,6 +55,7 @@ static void on_returned(struct lock_file *file)
 {
     uint64_t now = kv__locks_now(file->locks), cost = recall_ns(file->locks);
     if (file->delegation.recalled) contention_lost(&file->delegation.contention, now, cost);
+    if (file->delegation.recalled && !list_empty(&file->holders)) file->transaction.flags |= TRANSACTION_RECALLED;
     /* A request of this mount can be what has ended a read delegation. */
     if (file->reading.delegated && (file->delegation.recalled || !list_empty(&file->requests)))
         contention_lost(&file->reading.contention, now, cost);
@@ -207,6 +215,31 @@ static bool has_lasting_lock_elsewhere(const struct lock_file *file, uint64_t no
     return false;
 }
 
+static bool is_long_write(const struct lock_file *file)
+{
+    return file->transaction.flags & TRANSACTION_WRITES && file->transaction.steps == LONG_STEPS;
+}
+
+static void note_transaction(struct lock_file *file, const struct kv_lock *request)
+{
+    if (!list_empty(&file->holders)) {
+        if (file->transaction.steps < LONG_STEPS) file->transaction.steps++;
+    } else if (file->transaction.steps) {
+        file->transaction.flags = is_long_write(file) ? TRANSACTION_FOLLOWS_WRITE : 0;
+        file->transaction.steps = 0;
+    }
+    if (request->type == KV_LOCK_EXCLUSIVE) file->transaction.flags |= TRANSACTION_WRITES;
+}
+
+/* Mounts that only read share a read delegation instead, and programs that wait queue in the store. */
+static bool expects_long_write(const struct lock_file *file, const struct lock_request *request)
+{
+    if (request->action != LOCK_SET || request->lock.kind != KV_LOCK_RANGE || request->lock.type == KV_LOCK_NONE)
+        return false;
+    if (file->transaction.flags & TRANSACTION_RECALLED) return false;
+    return file->transaction.flags & TRANSACTION_FOLLOWS_WRITE || is_long_write(file);
+}
+
 static uint32_t delegations_wanted(const struct lock_file *file, const struct lock_request *request)
 {
     uint64_t now = kv__locks_now(file->locks);
@@ -214,8 +247,8 @@ static uint32_t delegations_wanted(const struct lock_file *file, const struct lo
     bool reads = request->lock.type == KV_LOCK_SHARED && !request->guarded &&
                  kv_client_level(file->locks->config.client) >= LEVEL_0_10 &&
                  kv__lock_reading_wanted(&file->reading, now) && !has_lasting_lock_elsewhere(file, now);
-    return (contention_may_ask(&file->delegation.contention, now) ? LOCK_DELEGATE : 0) |
-           (reads ? LOCK_DELEGATE_READS : 0);
+    bool whole = contention_may_ask(&file->delegation.contention, now) || expects_long_write(file, request);
+    return (whole ? LOCK_DELEGATE : 0) | (reads ? LOCK_DELEGATE_READS : 0);
 }
 
 /* A test asks for no delegation where queries exist, because the queries of other mounts would have to recall it. */
@@ -322,11 +355,17 @@ static bool endangers_locks(const struct lock_file *file)
     return !list_empty(&file->locks->holders);
 }
 
+static bool has_ended_turn(const struct lock_file *file, uint64_t now)
+{
+    if (file->reading.delegated || file->table.n || !list_empty(&file->requests)) return false;
+    return !contention_may_ask(&file->delegation.contention, now);
+}
+
 static bool must_return(const struct lock_file *file, const struct lock_request *next, uint64_t now)
 {
     if (file->location == LOCK_IN_STORE) return false;
     if (file->location == LOCK_UNPUBLISHED) return kv_client_extended(file->locks->config.client);
-    if (file->delegation.recalled) return true;
+    if (file->delegation.recalled || has_ended_turn(file, now)) return true;
     if (file->reading.delegated && has_lasting_lock_elsewhere(file, now)) return true;
     if (next && exceeds_read_delegation(file, next)) return true;
     if (next) return has_many_records(file->locks) || must_wait_in_store(file, next);
@@ -356,6 +395,7 @@ static bool step(struct lock_file *file, uint64_t now)
     }
     if (!request || (file->location == LOCK_IN_MOUNT && !kv__locks_leased(file->locks))) return false;
     if (request->action <= LOCK_WAIT) kv__lock_reading_note(&file->reading, &request->lock, now);
+    if (request->action <= LOCK_WAIT) note_transaction(file, &request->lock);
     if (file->location == LOCK_IN_STORE || tests_outside_scope(file, request))
         execute_in_store(file, request);
     else

@@ -649,6 +649,39 @@ static void delegate_reading(unsigned mounts)
     assert_int_equal(rig_readers(&rig, 9) & mounts, mounts);
 }
 
+/* The mounts take turns at transactions like those of SQLite. */
+static void write_in_turn(unsigned transactions)
+{
+    static const unsigned steps[] = {SHARED | HIGH,   SHARED | LOW, UNLOCK | HIGH, EXCLUSIVE | HIGH,
+                                     EXCLUSIVE | LOW, SHARED | LOW, UNLOCK | HIGH, UNLOCK};
+    for (unsigned i = 0; i < transactions; i++) {
+        for (size_t step = 0; step < sizeof steps / sizeof *steps; step++, ncalls--)
+            expect(0, i % RIG_MOUNTS, 5, 9, steps[step]);
+        sleep_ms(5);
+    }
+}
+
+static void test_writers_in_turn_commit_twice_for_a_transaction(void **state)
+{
+    write_in_turn(30);
+    uint64_t changes = all_changes();
+    write_in_turn(90);
+    assert_in_range(all_changes() - changes, 2 * 90, 3 * 90);
+    delegate_reading(ALL_MOUNTS);
+}
+
+static void test_a_writer_excludes_others_during_its_turn(void **state)
+{
+    write_in_turn(60);
+    expect(0, A, 5, 9, SHARED | LOW);
+    uint64_t changes = all_changes();
+    expect(0, A, 5, 9, EXCLUSIVE | HIGH);
+    assert_int_equal(all_changes(), changes);
+    expect(-EAGAIN, B, 5, 9, SHARED | HIGH);
+    expect(0, B, 5, 9, SHARED | LOW);
+    expect(-EAGAIN, A, 5, 9, EXCLUSIVE | LOW);
+}
+
 static void test_readers_share_a_delegation(void **state)
 {
     delegate_reading(ALL_MOUNTS);
@@ -910,6 +943,8 @@ int main(void)
         SCENARIO(test_a_wal_database_is_open_on_one_mount),
         SCENARIO(test_lmdb_never_trusts_the_index_of_another_mount),
         SCENARIO(test_recent_use_of_a_file_does_not_cost_a_sleeper_its_locks),
+        SCENARIO(test_writers_in_turn_commit_twice_for_a_transaction),
+        SCENARIO(test_a_writer_excludes_others_during_its_turn),
         SCENARIO(test_readers_share_a_delegation),
         SCENARIO(test_readers_that_never_overlap_share_a_delegation),
         SCENARIO(test_readers_of_ever_new_ranges_share_a_delegation),
