@@ -134,7 +134,7 @@ bool kv_lease_image_next(struct reader *in, struct kv_lease_image *out)
 {
     if (!has_more(in)) return false;
     out->ino = get_u64(in);
-    out->kind = (enum kv_image_kind)get_enum(in, KV_IMAGE_LIMIT);
+    out->kind = (enum kv_image_kind)get_enum(in, KV_IMAGE_PASSED);
     out->level = get_level(in);
     out->inode = get_slice32(in);
     out->entries = get_slice32(in);

@@ -10,7 +10,7 @@
 /* Each level includes the ones below it. */
 enum kv_lease {
     KV_LEASE_NONE,
-    KV_LEASE_NAME,      /* The directory is not renamed or removed. */
+    KV_LEASE_NAME,      /* The directory is not renamed or removed. From LEVEL_0_11, it keeps its permissions too. */
     KV_LEASE_ATTR,      /* The directory does not change, but the holder lacks some or all of its entries. */
     KV_LEASE_SHARED,    /* No other client changes the inode. */
     KV_LEASE_EXCLUSIVE, /* No other client reads it either. */
@@ -30,6 +30,7 @@ enum kv_lease {
 #define KV_LEASE_WRITEBACK 1u /* LEASE_OPEN: the holder may get exclusive leases. */
 #define KV_LEASE_WANT_INOS 1u /* LEASE_ACQUIRE: replace the holder's range of inode numbers. */
 #define KV_LEASE_VOLUMES   2u /* LEASE_ACQUIRE: the holder obeys the rules of volumes. */
+#define KV_LEASE_PASSAGES  4u /* LEASE_ACQUIRE: the holder obeys KV_IMAGE_PASSED. */
 #define KV_LEASE_NO_WAIT   1u /* LEASE_POLL: reply at once. */
 
 /* From level 0.5.0, the upper half of some flags is a number. In LEASE_ACQUIRE it is the holder's page size, or 0: a
@@ -96,6 +97,7 @@ enum kv_image_kind {
     KV_IMAGE_GONE,    /* The inode can no longer be cached. */
     KV_IMAGE_FULL,    /* This volume is nearly full, so all exclusive leases in it are recalled. */
     KV_IMAGE_LIMIT,   /* `ino` is the number of leases that the holder may have. It needs a page size to get this. */
+    KV_IMAGE_PASSED,  /* Follows an exclusive grant. Others keep KV_LEASE_NAME, which no streamed change may break. */
 };
 struct kv_lease_image {
     uint64_t ino;
@@ -109,10 +111,11 @@ bool kv_lease_image_next(struct reader *in, struct kv_lease_image *out);
 /* ---- footprints (kv/store/leases/footprint.c) ---- */
 
 enum kv_access {
-    KV_ACCESS_ATTR,  /* reads attributes only */
-    KV_ACCESS_READ,  /* reads data or entries */
-    KV_ACCESS_WRITE, /* changes the inode */
-    KV_ACCESS_MOVE,  /* renames or removes it */
+    KV_ACCESS_ATTR,   /* reads attributes only */
+    KV_ACCESS_READ,   /* reads data or entries */
+    KV_ACCESS_WRITE,  /* changes the inode */
+    KV_ACCESS_RIGHTS, /* changes its mode, owner, group, flags or extended attributes */
+    KV_ACCESS_MOVE,   /* renames or removes it */
 };
 typedef void kv_access_fn(void *ctx, uint64_t ino, enum kv_access access);
 /* Reports each existing inode that the operation would use, a directory before its children. An inode may be reported

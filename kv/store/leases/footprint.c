@@ -111,13 +111,17 @@ void kv_footprint(const struct fs *fs, const struct kv_op *op, kv_access_fn *vis
         break;
     case KV_KEPT_MARK:
     case KV_MKNOD:
-    case KV_SETATTR:
-    case KV_SETFLAGS:
     case KV_WRITE:
     case KV_FALLOCATE:
+        use(w, op->ino, KV_ACCESS_WRITE);
+        break;
+    case KV_SETATTR:
+        use(w, op->ino, op->flags & (FS_SET_MODE | FS_SET_UID | FS_SET_GID) ? KV_ACCESS_RIGHTS : KV_ACCESS_WRITE);
+        break;
+    case KV_SETFLAGS:
     case KV_SETXATTR:
     case KV_REMOVEXATTR:
-        use(w, op->ino, KV_ACCESS_WRITE);
+        use(w, op->ino, KV_ACCESS_RIGHTS);
         break;
     case KV_LINK:
     case KV_COPY_RANGE:

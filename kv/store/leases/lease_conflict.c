@@ -23,12 +23,11 @@ struct search {
 static void check_inode(void *ctx, uint64_t ino, enum kv_access access)
 {
     static const enum kv_lease compatible[] = {
-        [KV_ACCESS_ATTR] = KV_LEASE_SHARED,
-        [KV_ACCESS_READ] = KV_LEASE_SHARED,
-        [KV_ACCESS_WRITE] = KV_LEASE_NAME,
-        [KV_ACCESS_MOVE] = KV_LEASE_NONE,
+        [KV_ACCESS_ATTR] = KV_LEASE_SHARED, [KV_ACCESS_READ] = KV_LEASE_SHARED, [KV_ACCESS_WRITE] = KV_LEASE_NAME,
+        [KV_ACCESS_RIGHTS] = KV_LEASE_NONE, [KV_ACCESS_MOVE] = KV_LEASE_NONE,
     };
     struct search *s = ctx;
+    if (access == KV_ACCESS_RIGHTS && s->st->level < LEVEL_0_11) access = KV_ACCESS_WRITE;
     s->found |= kv__leased_above(s->st->map, ino, s->session, compatible[access], s->report, s->ctx);
 }
 

@@ -62,6 +62,11 @@ static bool others_hold_more(const struct run *r, uint64_t ino, enum kv_lease le
     return kv__leased_above(r->st->map, ino, r->holder.session, level, NULL, NULL);
 }
 
+static bool breaks_passage(const struct run *r, enum kv_access access)
+{
+    return access >= KV_ACCESS_RIGHTS && r->st->level >= LEVEL_0_11;
+}
+
 static bool is_foreign(const struct kv__store *st, uint64_t ino)
 {
     struct kv__confinement c;
@@ -93,15 +98,18 @@ static uint64_t lease_limit(const struct run *r)
 /* The limits of one LEASE_ACQUIRE. */
 struct allowance {
     uint64_t leases;
-    uint64_t listing; /* the entries of one directory */
-    uint64_t entries; /* what is left for all directories */
+    uint64_t listing;     /* the entries of one directory */
+    uint64_t entries;     /* what is left for all directories */
+    enum kv_lease beside; /* what others may hold beside an exclusive lease */
 };
 
 static struct allowance allowance_of(struct run *r, const struct kv_op *op)
 {
     uint64_t page = r->st->level >= LEVEL_0_5 ? min_u64(op->flags >> KV_LEASE_COUNT_SHIFT, KV_LEASE_PAGE_MAX) : 0;
-    if (page == 0) return (struct allowance){KV_LEASES_MAX, KV_LEASE_ENTRIES_MAX, KV_LEASE_ENTRIES_MAX};
-    const struct allowance allowance = {lease_limit(r), page, page * (KV_LEASE_ENTRIES_MAX / KV_LEASE_PAGE_MAX)};
+    enum kv_lease beside = r->st->level >= LEVEL_0_11 && op->flags & KV_LEASE_PASSAGES ? KV_LEASE_NAME : KV_LEASE_NONE;
+    if (page == 0) return (struct allowance){KV_LEASES_MAX, KV_LEASE_ENTRIES_MAX, KV_LEASE_ENTRIES_MAX, beside};
+    const struct allowance allowance = {lease_limit(r), page, page * (KV_LEASE_ENTRIES_MAX / KV_LEASE_PAGE_MAX),
+                                        beside};
     touch(r, KV_IMAGE_LIMIT, (struct kv_lease_request){.ino = allowance.leases});
     return allowance;
 }
@@ -121,7 +129,7 @@ static enum kv_lease grantable(const struct run *r, const struct kv_lease_reques
         allowed->entries -= attr.size;
     }
     bool exclusive = request->level == KV_LEASE_EXCLUSIVE && may_write_back(r, request->ino);
-    return exclusive && !others_hold_more(r, request->ino, KV_LEASE_NONE) ? KV_LEASE_EXCLUSIVE : KV_LEASE_SHARED;
+    return exclusive && !others_hold_more(r, request->ino, allowed->beside) ? KV_LEASE_EXCLUSIVE : KV_LEASE_SHARED;
 }
 
 static int acquire(struct run *r, const struct kv_op *op, struct kv_reply *reply)
@@ -140,6 +148,8 @@ static int acquire(struct run *r, const struct kv_op *op, struct kv_reply *reply
         if (request.level == KV_LEASE_EXCLUSIVE) kv__confinement_overdraw(r->st, r->holder.session, 0);
         if (request.level > held(r, request.ino)) kv__lease_set(r->st->map, &r->holder, request.ino, request.level);
         touch(r, KV_IMAGE_GRANTED, request);
+        if (request.level == KV_LEASE_EXCLUSIVE && others_hold_more(r, request.ino, KV_LEASE_NONE))
+            touch(r, KV_IMAGE_PASSED, (struct kv_lease_request){.ino = request.ino});
     }
     if (op->flags & KV_LEASE_WANT_INOS && r->holder.writeback) {
         reply->off = r->holder.next_ino = fs_reserve_inos(&r->st->fs, KV_LEASE_INOS);
@@ -154,6 +164,7 @@ static void require_exclusive(void *ctx, uint64_t ino, enum kv_access access)
 {
     struct run *r = ctx;
     if (held(r, ino) != KV_LEASE_EXCLUSIVE) r->uncovered = true;
+    if (breaks_passage(r, access) && others_hold_more(r, ino, KV_LEASE_NONE)) r->uncovered = true;
 }
 
 /* The holder could only estimate the block count of a written file, so it gets the inode back. */
@@ -295,7 +306,7 @@ static void note_rescue(struct kv__store *st, const struct kv_op *op)
 static void touch_if_cached(void *ctx, uint64_t ino, enum kv_access access)
 {
     struct run *r = ctx;
-    if (access >= KV_ACCESS_WRITE && held(r, ino) >= KV_LEASE_ATTR)
+    if (access >= KV_ACCESS_WRITE && held(r, ino) >= (breaks_passage(r, access) ? KV_LEASE_NAME : KV_LEASE_ATTR))
         touch(r, KV_IMAGE_CHANGED, (struct kv_lease_request){.ino = ino});
 }
 
