@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#define DATA_IDLE_NS   (30 * NS_PER_S)  /* Large files are dropped when no file has been used for this long. */
+#define DATA_IDLE_NS   (30 * NS_PER_S)  /* Data is idle when no file has been used for this long. */
 #define ENTRY_IDLE_NS  (300 * NS_PER_S) /* A lease is returned when its inode has not been used for this long. */
 #define IDLE_CHECK_NS  (5 * NS_PER_S)
 #define RETURN_NS      (20 * NS_PER_S)
@@ -98,7 +98,8 @@ void cache__trim(struct cache *c)
         metadata_bytes(c) + c->patterns.bytes + c->charged + unsettled + cache__snapshots_bytes(c->snapshots);
     taken += loans_bytes(c->kernel.names);
     cache__ranges_trim(&c->data, limit - min_u64(limit, taken), c->now - min_u64(c->now, DATA_IDLE_NS));
-    if (c->entries.count || cache__snapshots_bytes(c->snapshots)) cache__tick_by(c, c->now + IDLE_CHECK_NS);
+    if (c->entries.count || c->data_used || cache__snapshots_bytes(c->snapshots))
+        cache__tick_by(c, c->now + IDLE_CHECK_NS);
 }
 
 void cache_charge(struct cache *c, uint64_t bytes)
@@ -115,9 +116,16 @@ static void return_memory(struct cache *c)
     c->config.hooks.shrunk(c->config.hooks.arg);
 }
 
+static bool must_drop_data(const struct cache *c)
+{
+    const struct cache_hooks *hooks = &c->config.hooks;
+    if (!c->data_used || c->now - c->data_used < DATA_IDLE_NS) return false;
+    return c->now - c->data_used >= ENTRY_IDLE_NS || (hooks->lacks_memory && hooks->lacks_memory(hooks->arg));
+}
+
 static void shrink_if_idle(struct cache *c)
 {
-    bool shrunk = c->data_used && c->now - c->data_used >= DATA_IDLE_NS;
+    bool shrunk = must_drop_data(c);
     if (shrunk) {
         cache__ranges_keep_small(&c->data, SMALL_FETCH);
         cache__patterns_trim(&c->patterns, 0);

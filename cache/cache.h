@@ -34,6 +34,8 @@ struct cache_hooks {
     void (*lost)(void *arg, uint64_t ino);
     /* The idle cache has freed memory, which can go back to the system. */
     void (*shrunk)(void *arg);
+    /* Whether the machine needs the memory of idle data. */
+    bool (*lacks_memory)(void *arg);
     /* For an inode whose name the cache has forgotten: stores a name and returns its directory, or returns 0. */
     uint64_t (*locate)(void *arg, uint64_t ino, char name[FS_NAME_MAX + 1]);
     /* The changes up to this value of cache_last_change() are committed, or have been reported to lost(). */
@@ -49,7 +51,7 @@ struct cache_hooks {
 /* Allocates blocks of CACHE_BLOCK bytes for large files. Huge pages save most of the page faults of a cold read. */
 #define CACHE_BLOCK ((size_t)2 * MIB)
 struct cache_allocator {
-    void *(*alloc)(size_t bytes); /* NULL: use the heap */
+    void *(*alloc)(size_t bytes);
     void (*free)(void *block, size_t bytes);
 };
 
@@ -60,8 +62,8 @@ struct cache_config {
     uint32_t page_entries, leases_max;
     char host[CACHE_HOST_MAX + 1]; /* names the mount's directories in lost+found */
     struct cache_hooks hooks;
-    struct cache_allocator blocks;
-    struct loans_summary *loans_summary; /* may be NULL */
+    const struct cache_allocator *blocks; /* NULL: use the heap */
+    struct loans_summary *loans_summary;  /* may be NULL */
     const struct trace *trace;
 };
 

@@ -78,11 +78,11 @@ static struct range *range_new(struct ranges *rs, uint64_t ino, uint64_t off)
 }
 
 /* A block is never resized, because it is larger than GROW_MAX. */
-static bool is_block(const struct ranges *rs, size_t capacity) { return rs->blocks.alloc && capacity == CACHE_BLOCK; }
+static bool is_block(const struct ranges *rs, size_t capacity) { return rs->blocks && capacity == CACHE_BLOCK; }
 
 static void *block_new(struct ranges *rs)
 {
-    return rs->nspares ? rs->spares[--rs->nspares] : rs->blocks.alloc(CACHE_BLOCK);
+    return rs->nspares ? rs->spares[--rs->nspares] : rs->blocks->alloc(CACHE_BLOCK);
 }
 
 static void range_free(struct ranges *rs, struct range *r)
@@ -95,7 +95,7 @@ static void range_free(struct ranges *rs, struct range *r)
     if (is_block(rs, r->capacity) && rs->nspares < SPARE_BLOCKS_MAX) {
         rs->spares[rs->nspares++] = r->bytes;
     } else if (is_block(rs, r->capacity)) {
-        rs->blocks.free(r->bytes, r->capacity);
+        rs->blocks->free(r->bytes, r->capacity);
     } else {
         free(r->bytes);
     }
@@ -223,7 +223,7 @@ static bool evicts_reused(const struct ranges *rs, const struct range *oldest, u
 
 static void free_spares(struct ranges *rs, uint64_t kept)
 {
-    while (rs->nspares > kept) rs->blocks.free(rs->spares[--rs->nspares], CACHE_BLOCK);
+    while (rs->nspares > kept) rs->blocks->free(rs->spares[--rs->nspares], CACHE_BLOCK);
     if (kept == 0) buf_free(&rs->joined);
 }
 
@@ -256,7 +256,7 @@ void cache__ranges_keep_small(struct ranges *rs, uint64_t bytes)
     free_spares(rs, 0);
 }
 
-void cache__ranges_init(struct ranges *rs, struct cache_allocator blocks)
+void cache__ranges_init(struct ranges *rs, const struct cache_allocator *blocks)
 {
     *rs = (struct ranges){.index = omap_new(), .blocks = blocks};
     list_init(&rs->fresh);

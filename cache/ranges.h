@@ -17,12 +17,12 @@ struct ranges {
     struct list reused;           /* least recently used first */
     uint64_t bytes, reused_bytes; /* including bookkeeping */
     struct buf joined;
-    struct cache_allocator blocks;
+    const struct cache_allocator *blocks;
     void *spares[SPARE_BLOCKS_MAX]; /* Filling a used block is much faster than faulting in a new one. */
     unsigned nspares;
 };
 
-void cache__ranges_init(struct ranges *rs, struct cache_allocator blocks);
+void cache__ranges_init(struct ranges *rs, const struct cache_allocator *blocks);
 void cache__ranges_free(struct ranges *rs);
 /* Overwrites the cached parts of [off, off + data.n). With `fill`, it also stores the other parts. */
 void cache__ranges_write(struct ranges *rs, uint64_t ino, uint64_t off, struct slice data, bool fill);

@@ -184,7 +184,8 @@ Unmount with *umount*(8), or as an ordinary user with *fusermount3 -u*. During a
 # CACHE
 
 The limit of *cache* includes the mount's table of inodes, but not a few MiB of code and buffers. Metadata may
-take half, at about 500 bytes per file. Unused data is freed after 30 s, and unused metadata after 5 minutes.
+take half, at about 500 bytes per file. Unused data and metadata are freed after 5 minutes. If less than a fifth
+of the memory of the machine or control group is available, large files go once no file has been used for 30 s.
 
 # WRITE-BACK
 

@@ -33,7 +33,7 @@ struct mount_options {
     bool quickstat;                    /* the mount point can be examined without the cluster (quickstat.h) */
     const char *last_known;            /* the file that keeps the replies of quickstat across boots, or NULL */
     uint64_t cache_bytes;              /* 0: no cache and no leases */
-    struct cache_allocator cache_blocks;
+    const struct cache_allocator *cache_blocks;
     bool shared_locks_only;           /* the identity is read-only, so the nodes refuse its exclusive locks */
     bool no_database_guard;            /* a WAL or LMDB database may be opened while another mount has it open */
     bool serial_writes;                /* O_DIRECT writes to one file take turns, like all others */

@@ -149,7 +149,8 @@ void mount_config_init(struct mount_config *config)
     *config = (struct mount_config){.timeout_ms = DEFAULT_TIMEOUT_MS, .wait_ms = DEFAULT_WAIT_MS};
     config->mount.allow_other = geteuid() == 0;
     config->mount.cache_bytes = default_cache_bytes();
-    config->mount.cache_blocks = (struct cache_allocator){io_huge_alloc, io_huge_free};
+    static const struct cache_allocator huge_pages = {io_huge_alloc, io_huge_free};
+    config->mount.cache_blocks = &huge_pages;
 }
 
 int mount_config_parse(struct mount_config *config, char *list, bool sloppy)

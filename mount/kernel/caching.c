@@ -1,6 +1,7 @@
 /* caching.c - see caching.h. */
 #include "mount/kernel/caching.h"
 #include "mount/quickstat.h"
+#include "util/memory.h"
 
 #include <malloc.h>
 #include <sys/stat.h>
@@ -8,6 +9,7 @@
 #include <unistd.h>
 
 #define SNAPSHOT_SECONDS 1.0 /* For this long, stat(2) can still succeed inside a snapshot that has been deleted. */
+#define SCARCE_SHARE     5u  /* Memory is scarce when less than 1/5 is available. */
 
 /* ---- hooks of the cache ---- */
 
@@ -62,6 +64,12 @@ static void drop_mark(void *mount, uint64_t id)
 
 static void return_memory(void *mount) { malloc_trim(0); }
 
+static bool lacks_memory(void *mount)
+{
+    const struct memory_bound bound = memory_tightest();
+    return bound.available < bound.limit / SCARCE_SHARE;
+}
+
 /* The kernel keeps the names above every open file and working directory, however long they have been idle. */
 static uint64_t locate(void *mount, uint64_t ino, char name[FS_NAME_MAX + 1])
 {
@@ -79,6 +87,7 @@ void mount__caching_init(struct mount *m, const struct mount_options *options)
                   .invalidate = invalidate_attributes,
                   .lost = fence_lost_file,
                   .shrunk = return_memory,
+                  .lacks_memory = lacks_memory,
                   .locate = locate,
                   .committed = note_committed,
                   .marked = keep_mark,

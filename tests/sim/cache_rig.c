@@ -20,11 +20,14 @@ static void block_free(void *block, size_t bytes)
     free(block);
 }
 
+static const struct cache_allocator allocator = {block_alloc, block_free};
+
 static bool on_invalidate(void *arg, uint64_t ino) { return !((struct party *)arg)->keeps_attributes; }
 static struct loans_probe on_probe(void *arg, int32_t thread) { return (struct loans_probe){.idle = true}; }
 static bool on_expire(void *arg, uint64_t dir, struct slice names, uint64_t ticket) { return false; }
 static void on_lost(void *arg, uint64_t ino) { ((struct party *)arg)->lost_inodes++; }
 static void on_shrunk(void *arg) { ((struct party *)arg)->shrinks++; }
+static bool lacks_memory(void *arg) { return ((struct party *)arg)->lacks_memory; }
 
 static uint64_t on_marked(void *arg, const struct cache_mark *mark)
 {
@@ -55,11 +58,12 @@ static void join(struct party *p, struct sim_cluster *c, unsigned number, struct
     if (config.writeback) client.mount_mode = KV_MOUNT | KV_MOUNT_WRITEBACK;
     *p = (struct party){.cluster = c, .proc = SIM_CLIENT_PROC + number};
     config.hooks = (struct cache_hooks){.arg = p, .invalidate = on_invalidate, .lost = on_lost, .shrunk = on_shrunk};
+    config.hooks.lacks_memory = lacks_memory;
     config.hooks.probe = on_probe;
     config.hooks.expire = on_expire;
     config.hooks.marked = on_marked;
     config.hooks.unmarked = on_unmarked;
-    config.blocks = (struct cache_allocator){block_alloc, block_free};
+    config.blocks = &allocator;
     p->client = kv_client_new(sim_net_door(c->net, p->proc), sim_clock(c->world, p->proc), &client);
     p->cache = cache_new(sim_clock(c->world, p->proc), p->client, &config);
     for (unsigned i = 0; i < 2; i++) assert_int_equal(rig_call(p, (struct kv_op){.code = KV_RELEASE}), 0);

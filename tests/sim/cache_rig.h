@@ -21,7 +21,7 @@ struct party {
     struct kv_reply reply; /* Its data is in `data`, followed by a NUL. */
     struct buf data;
     uint64_t started, took_ns;
-    bool borrows_names;
+    bool borrows_names, lacks_memory;
     uint64_t name_lent_ns;
 
     /* The kernel borrows attributes, and no notification takes them back. */

@@ -316,6 +316,7 @@ static void many_files_take_few_commits_and_bounded_memory(void **state)
     assert_string_equal(rig_get(&r.kv, "f19500/f19999"), "text");
     assert_in_range(commits(&r), 1, 500);
     uint64_t leases = cache_stats(r.a.cache).leases;
+    r.a.lacks_memory = true;
     sim_sleep(r.cluster, 40000);
     assert_int_equal(r.a.shrinks, 1);
     assert_int_equal(cache_stats(r.a.cache).leases, leases);
@@ -365,6 +366,40 @@ static void sequential_reads_are_read_ahead(void **state)
     rig_stop(&r);
 }
 
+static unsigned reads_that_wait(struct rig *r, uint64_t file, uint64_t size)
+{
+    unsigned waits = 0;
+    for (uint64_t off = 0; off < size; off += 64ULL * KIB) {
+        const struct kv_op read = {.code = KV_READ, .ino = file, .off = off, .len = 64ULL * KIB};
+        assert_int_equal(rig_call(&r->a, read), 0);
+        waits += r->a.took_ns > 0;
+    }
+    return waits;
+}
+
+static void idle_data_stays_until_its_lease_ends_or_memory_is_scarce(void **state)
+{
+    const uint64_t size = 16ULL * MIB;
+    for (unsigned scarce = 0; scarce < 2; scarce++) {
+        struct rig r;
+        rig_start(&r, false, ROOMY);
+        uint64_t file = rig_make(&r.kv, FS_ROOT_INO, "big", S_IFREG);
+        const struct kv_op grow = {.code = KV_SETATTR, .ino = file, .flags = FS_SET_SIZE, .len = size};
+        assert_int_equal(rig_call(&r.kv, grow), 0);
+        rig_warm(&r.a, FS_ROOT_INO, "big");
+        assert_true(reads_that_wait(&r, file, size) > 0);
+        sim_sleep(r.cluster, 280000);
+        assert_int_equal(reads_that_wait(&r, file, size), 0);
+        sim_sleep(r.cluster, 60000);
+        assert_true(rig_blocks > 0);
+        r.a.lacks_memory = scarce;
+        sim_sleep(r.cluster, scarce ? 6000 : 250000);
+        assert_int_equal(rig_blocks, 0);
+        assert_in_range(cache_stats(r.a.cache).bytes, 0, MIB);
+        rig_stop(&r);
+    }
+}
+
 static void a_long_job_returns_memory_rarely(void **state)
 {
     struct rig r;
@@ -385,6 +420,7 @@ int main(void)
         cmocka_unit_test(a_frozen_reader_delays_only_conflicts_for_three_seconds),
         cmocka_unit_test(a_new_leader_honours_old_leases),
         cmocka_unit_test(blocked_changes_of_a_client_keep_their_order),
+        cmocka_unit_test(idle_data_stays_until_its_lease_ends_or_memory_is_scarce),
         cmocka_unit_test(a_long_job_returns_memory_rarely),
         cmocka_unit_test(a_rename_closes_the_gate_instead_of_waiting),
         cmocka_unit_test(only_a_quiet_directory_lends_files_and_absent_names),

@@ -164,6 +164,7 @@ static void idle_small_files_stay_as_long_as_their_leases(void **state)
     uint64_t top = start_with(source_tree, ROOMY);
     scan(top, du);
     scan(top, grep);
+    rig.a.lacks_memory = true;
     sim_sleep(rig.cluster, 60000);
     scan(top, grep);
     assert_int_equal(waits, 0);

@@ -46,6 +46,15 @@ truncate -s 100M "$M/big"
 cat m2/big >/dev/null
 (($(M=m2 stat_of cache_bytes) > 80 * MIB)) || die "the first pass did not stay in the cache"
 
+say "idle data goes only when the machine is short of memory"
+sleep 37
+(($(M=m2 stat_of cache_bytes) > 80 * MIB)) || die "idle data did not stay in the cache"
+has_shrunk() { (($(M=m2 stat_of cache_bytes) < 8 * MIB)); }
+printf '%s: %s kB\n' MemTotal 4000000 MemAvailable 600000 >meminfo
+mount --bind meminfo /proc/meminfo
+until_ok 30 has_shrunk
+umount /proc/meminfo
+
 say "program starts"
 command -v cc >/dev/null || skip "this case needs cc"
 echo 'const char library_table[4 << 20] = {VALUE};' >library.c
