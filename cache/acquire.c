@@ -106,6 +106,16 @@ static void install(struct cache *c, struct entry *e, const struct kv_lease_imag
     if (!valid) cache__epoch_close(c);
 }
 
+/* The replica only decodes the rows. */
+static void update_passage(struct cache *c, struct entry *e, const struct kv_lease_image *image)
+{
+    if (fs_import_inode(c->fs, e->ino, image->inode))
+        cache__keep_passage(c, e);
+    else
+        cache__epoch_close(c);
+    fs_forget(c->fs, e->ino);
+}
+
 static void leave_volume(struct cache *c, uint64_t volume)
 {
     list_for_each_safe(link, next, &c->leases.exclusive)
@@ -132,7 +142,12 @@ static void apply_image(struct cache *c, const struct kv_lease_image *image)
         cache__hold(c, e, image->level);
         install(c, e, image);
         break;
+    case KV_IMAGE_PASSED:
+        e->path.is_passed = e->level == KV_LEASE_EXCLUSIVE;
+        break;
     case KV_IMAGE_CHANGED:
+        e->path.since = c->now;
+        if (e->path.passage) update_passage(c, e, image);
         /* The replica is ahead of the image if later changes are still in the stream. */
         if (e->level != KV_LEASE_NONE && !cache__dirty(c, e)) install(c, e, image);
         break;
@@ -161,7 +176,7 @@ static void finish_asking(struct cache *c, struct slice requests)
     while (kv_lease_request_next(&in, &request)) {
         struct entry *e = cache__entry(c, request.ino);
         e->demand.asking = e->demand.withdrawn = false;
-        if (e->level == KV_LEASE_NONE) cache__recall_names(c, e->ino);
+        if (!cache__has_lease(e)) cache__recall_names(c, e->ino);
         bool awaits_entries = e->level == KV_LEASE_ATTR && request.cached < KV_LEASE_ATTR;
         if (awaits_entries) continue;
         bool guessed = request.level == KV_LEASE_EXCLUSIVE && cache__scan_answered(c, e);
@@ -202,6 +217,7 @@ void cache__send_wanted(struct cache *c)
     a->call.op = (struct kv_op){.code = KV_LEASE_ACQUIRE, .off = c->epoch.id, .data = buf_slice(&a->requests)};
     a->call.op.flags = KV_LEASE_VOLUMES | (l->inos == INOS_WANTED ? KV_LEASE_WANT_INOS : 0);
     a->call.op.flags |= cache__page_entries(c) << KV_LEASE_COUNT_SHIFT;
+    if (cache__uses_passages(c)) a->call.op.flags |= KV_LEASE_PASSAGES;
     l->wanted = (struct buf){0};
     if (l->inos == INOS_WANTED) l->inos = INOS_REQUESTED;
     list_push_back(&l->acquisitions, &a->link);

@@ -60,6 +60,7 @@ struct cache_config {
     bool writeback;
     /* The simulator lowers these limits. With 0 they follow from the memory limit. A page has at least two entries. */
     uint32_t page_entries, leases_max;
+    bool lacks_passages;           /* The simulator imitates a mount before 0.11.0 (paths.h). */
     char host[CACHE_HOST_MAX + 1]; /* names the mount's directories in lost+found */
     struct cache_hooks hooks;
     const struct cache_allocator *blocks; /* NULL: use the heap */
@@ -83,10 +84,16 @@ void cache_free(struct cache *c);
  * - calls that are in progress together may take effect in any order;
  * - the attributes in a READDIR reply have only a valid inode number and file type, except in a snapshot;
  * - in a snapshot, the inode flags are valid only in the reply to a GETATTR with CACHE_WITH_FLAGS;
+ * - a LOOKUP or GETATTR with CACHE_WALK may get the old times, size, version and link count of a directory;
  * - a READDIR reply that does not end the directory may be short, but it is never empty;
  * - changes by key (PUT, APPEND, DELETE, CAS, TXN) are not allowed. */
 #define CACHE_WITH_FLAGS 1u
+#define CACHE_WALK       2u
 void cache_call(struct cache *c, struct kv_call *call);
+static inline bool cache_is_walk(const struct kv_op *op)
+{
+    return (op->code == KV_LOOKUP || op->code == KV_GETATTR) && op->flags & CACHE_WALK;
+}
 /* The same for a change that must be committed before it completes, even with write-back. */
 void cache_write_through(struct cache *c, struct kv_call *call);
 /* Completes `call` when all changes that have completed so far are committed or rescued. It fails with -EIO if changes
@@ -103,6 +110,8 @@ bool cache_withdraw(struct cache *c, struct kv_call *call);
 
 /* Whether a GETATTR of the inode would be answered without recalling another mount's lease. */
 bool cache_is_leased(struct cache *c, uint64_t ino);
+/* Whether CACHE_WALK could save a GETATTR of the inode its round trip. */
+bool cache_has_passage(const struct cache *c, uint64_t ino);
 /* Whether the kernel may keep these attributes for CACHE_KERNEL_NS. Call it from the done() of a query. */
 bool cache_lend_attr(struct cache *c, const struct fs_attr *attr);
 /* Returns for how long the deletion of the inode's snapshot cannot complete. */

@@ -78,6 +78,8 @@ static void free_name(struct entries *table, struct entry *e)
     free(e->name);
 }
 
+static uint64_t names_bytes(const struct entry *dir) { return dir->path.names ? omap_bytes(dir->path.names) : 0; }
+
 void cache__entry_free(struct entries *table, struct entry *e)
 {
     struct entry **at = bucket_of(table, e->ino);
@@ -92,8 +94,10 @@ void cache__entry_free(struct entries *table, struct entry *e)
     if (e->listing) buf_free(&e->listing->order.children);
     free(e->listing);
     table->count--;
-    table->bytes -= ENTRY_BYTES + cache__new_files_bytes(e->new_files);
-    cache__new_files_free(e->new_files);
+    table->bytes -= ENTRY_BYTES + names_bytes(e) + (e->new_files ? sizeof *e->new_files : 0);
+    omap_free(e->path.names);
+    free(e->new_files);
+    cache__set_passage(table, e, NULL);
     free_name(table, e);
     free(e);
 }
@@ -102,7 +106,7 @@ void cache__set_parent(struct cache *c, struct entry *e, uint64_t parent)
 {
     if (e->parent == parent && !list_empty(&e->sibling)) return;
     struct entry *dir = cache__find(c, parent);
-    if (e->parent != parent) cache__end_new(c, e);
+    if (e->parent != parent) cache__unname(c, e);
     e->parent = parent;
     list_remove(&e->sibling);
     if (dir) list_push_back(&dir->children, &e->sibling);
@@ -113,43 +117,78 @@ void cache__seen_at(struct cache *c, struct entry *e, uint64_t parent, struct sl
     if (name.n == 0 || cache__is_dots(name)) return;
     cache__set_parent(c, e, parent);
     if (e->name && slice_eq(slice_str(e->name), name)) return;
-    cache__end_new(c, e);
+    cache__unname(c, e);
     free_name(&c->entries, e);
     e->name = memcpy(xcalloc(name.n + 1, 1), name.p, name.n);
     c->entries.bytes += strlen(e->name);
 }
 
-struct cache_new_files *cache__new_among(const struct cache *c, const struct entry *e)
+static uint64_t named_inode(const struct cache *c, uint64_t dir, struct slice name)
 {
-    const struct entry *dir = e->level == KV_LEASE_EXCLUSIVE && e->name ? cache__find(c, e->parent) : NULL;
-    return dir && cache__new_files_find(dir->new_files, slice_str(e->name)) == e->ino ? dir->new_files : NULL;
+    struct slice ino;
+    const struct entry *parent = name.n && name.n <= FS_NAME_MAX ? cache__find(c, dir) : NULL;
+    return parent && parent->path.names && omap_get(parent->path.names, name, &ino) ? load_u64(ino.p) : 0;
 }
 
-struct entry *cache__find_new(const struct cache *c, uint64_t dir, struct slice name)
+bool cache__is_named(const struct cache *c, const struct entry *e)
 {
-    const struct entry *parent = cache__find(c, dir);
-    uint64_t ino = parent ? cache__new_files_find(parent->new_files, name) : 0;
+    return e->name && named_inode(c, e->parent, slice_str(e->name)) == e->ino;
+}
+
+struct entry *cache__find_named(const struct cache *c, uint64_t dir, struct slice name)
+{
+    uint64_t ino = named_inode(c, dir, name);
     struct entry *e = ino ? cache__find(c, ino) : NULL;
-    check(!ino || (e && cache__new_among(c, e) == parent->new_files));
+    check(!ino || (e && cache__has_lease(e) && e->parent == dir && slice_eq(slice_str(e->name), name)));
     return e;
 }
 
-void cache__begin_new(struct cache *c, const struct entry *e)
+void cache__name(struct cache *c, struct entry *e)
 {
-    struct entry *dir = cache__entry(c, e->parent);
-    check(e->level == KV_LEASE_EXCLUSIVE && e->name);
-    c->entries.bytes -= cache__new_files_bytes(dir->new_files);
-    cache__new_files_add(&dir->new_files, slice_str(e->name), e->ino);
-    c->entries.bytes += cache__new_files_bytes(dir->new_files);
+    struct entry *dir = cache__find(c, e->parent);
+    check(cache__has_lease(e) && e->name);
+    if (!dir) return;
+    e->path.is_new = false;
+    c->entries.bytes -= names_bytes(dir);
+    if (!dir->path.names) dir->path.names = omap_new();
+    omap_put(dir->path.names, slice_str(e->name), slice_of(&e->ino, sizeof e->ino));
+    c->entries.bytes += names_bytes(dir);
 }
 
-void cache__end_new(struct cache *c, const struct entry *e)
+void cache__unname(struct cache *c, const struct entry *e)
 {
-    struct cache_new_files *files = e ? cache__new_among(c, e) : NULL;
-    if (!files) return;
-    c->entries.bytes -= cache__new_files_bytes(files);
-    cache__new_files_remove(files, slice_str(e->name));
-    c->entries.bytes += cache__new_files_bytes(files);
+    if (!e || !cache__is_named(c, e)) return;
+    struct entry *dir = cache__find(c, e->parent);
+    c->entries.bytes -= names_bytes(dir);
+    omap_del(dir->path.names, slice_str(e->name));
+    if (omap_count(dir->path.names) == 0) {
+        omap_free(dir->path.names);
+        dir->path.names = NULL;
+    }
+    c->entries.bytes += names_bytes(dir);
+}
+
+void cache__set_passage(struct entries *table, struct entry *e, struct cache_passage *passage)
+{
+    if (e->path.passage) table->bytes -= sizeof *passage + e->path.passage->acl_bytes;
+    if (passage) table->bytes += sizeof *passage + passage->acl_bytes;
+    free(e->path.passage);
+    e->path.passage = passage;
+}
+
+void cache__begin_new(struct cache *c, struct entry *e)
+{
+    struct entry *dir = cache__entry(c, e->parent);
+    check(e->level == KV_LEASE_EXCLUSIVE && cache__is_named(c, e));
+    e->path.is_new = true;
+    if (dir->new_files) return;
+    dir->new_files = xcalloc(1, sizeof *dir->new_files);
+    c->entries.bytes += sizeof *dir->new_files;
+}
+
+struct contention *cache__new_among(const struct cache *c, const struct entry *e)
+{
+    return e->path.is_new && cache__is_named(c, e) ? cache__find(c, e->parent)->new_files : NULL;
 }
 
 uint64_t cache__locate(const struct cache *c, uint64_t ino, char name[FS_NAME_MAX + 1])
@@ -182,32 +221,6 @@ const char *cache__path(const struct cache *c, uint64_t ino, char *out, size_t s
     }
     if (!ino) *--start = '?';
     return *start ? start : "/";
-}
-
-/* Returns an empty name, which leads to no inode, if the replica's entry may be outdated. */
-static struct slice if_current(const struct cache *c, uint64_t ino, struct slice name)
-{
-    const struct entry *dir = name.n ? cache__find(c, ino) : NULL;
-    bool outdated = dir && dir->listing && !cache__is_dots(name) && !cache__knows_name(c, dir, name, NULL);
-    return outdated ? slice_str("") : name;
-}
-
-static void add_to_footprint(void *ctx, uint64_t ino, enum kv_access access)
-{
-    struct footprint *f = ctx;
-    check(f->n < FOOTPRINT_MAX);
-    f->entry[f->n] = cache__entry(f->cache, ino);
-    f->access[f->n++] = access;
-}
-
-struct footprint cache__footprint(struct cache *c, const struct kv_op *op)
-{
-    struct footprint f = {.cache = c};
-    struct kv_op known = *op;
-    known.name = if_current(c, op->ino, op->name);
-    known.name2 = if_current(c, op->ino2, op->name2);
-    if (op->code != KV_GET) kv_footprint(c->fs, &known, add_to_footprint, &f);
-    return f;
 }
 
 uint32_t cache__burst(struct burst *burst, uint64_t now, uint64_t window)

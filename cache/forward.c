@@ -6,7 +6,13 @@
  * the recall with LEASE_WAIT, and is sent again. */
 #include "cache/request.h"
 
-/* ---- new files (new_files.h) ---- */
+/* ---- new files ----
+ *
+ * A creation in a directory that other clients share is synchronous, but a write-back mount asks for an exclusive lease
+ * on the file, so the writes that follow are local. The file is *new* while it has that lease and is named (paths.h).
+ *
+ * A client that reads each file at once would pay for a recall every time. The recalls of a directory's new files
+ * therefore count as the losses of one lease, which decides whether a creation asks. */
 
 static bool wants_new_file(const struct request *r)
 {
@@ -16,42 +22,31 @@ static bool wants_new_file(const struct request *r)
     {
         if (request_of(link)->slow) return false;
     }
-    return kv_client_level(c->client) >= LEVEL_0_10 && r->pinned.n &&
-           cache__new_files_wanted(r->pinned.entry[0]->new_files, c->now);
+    if (kv_client_level(c->client) < LEVEL_0_10 || !r->pinned.n) return false;
+    const struct contention *new_files = r->pinned.entry[0]->new_files;
+    return !new_files || contention_may_ask(new_files, c->now);
 }
 
-static bool others_use_name(const struct list *requests, const struct request *creation)
-{
-    const struct kv_op *at = &creation->op;
-    list_for_each(link, requests)
-    {
-        const struct request *r = request_of(link);
-        if (r == creation || !r->pinned.n) continue;
-        if (r->op.ino == at->ino && slice_eq(r->op.name, at->name)) return true;
-        if (r->op.ino2 == at->ino && slice_eq(r->op.name2, at->name)) return true;
-    }
-    return false;
-}
-
-static void note_new_file(const struct request *r, struct entry *e)
+static void note_new_file(struct request *r, struct entry *e)
 {
     struct cache *c = r->cache;
     if (e->level != KV_LEASE_EXCLUSIVE) return;
-    if (others_use_name(&c->requests.sent, r) || others_use_name(&c->requests.draining, r)) return;
+    cache__request_unpin(r); /* The creation itself is no longer in flight. */
     cache__seen_at(c, e, r->op.ino, r->op.name);
-    cache__begin_new(c, e);
+    cache__protect_name(c, e);
+    if (cache__is_named(c, e)) cache__begin_new(c, e);
 }
 
-/* A program renames a file when it is complete. Its lease goes first, so that the file's reader needs no recall. */
-static void end_new_files(struct cache *c, const struct kv_op *op)
+/* A program renames a new file when it is complete. Its lease goes first, so that the file's reader needs no recall. */
+static void end_names(struct cache *c, const struct kv_op *op)
 {
-    struct entry *e = cache__find_new(c, op->ino, op->name);
-    if (e && op->code == KV_RENAME) {
+    struct entry *e = cache__find_named(c, op->ino, op->name);
+    if (e && e->path.is_new && op->code == KV_RENAME) {
         cache__release(c, e, KV_LEASE_SHARED);
         cache__stream_flush(c);
     }
-    cache__end_new(c, e);
-    cache__end_new(c, cache__find_new(c, op->ino2, op->name2));
+    cache__unname(c, e);
+    cache__unname(c, cache__find_named(c, op->ino2, op->name2));
 }
 
 /* ---- pins ---- */
@@ -96,6 +91,7 @@ static void pin(struct request *r)
         if (f.access[i] == KV_ACCESS_WRITE && (e->level < KV_LEASE_SHARED || e->pins)) make_blind(r);
         if (f.access[i] >= KV_ACCESS_WRITE) cache__invalidate(r->cache, e);
         if (f.access[i] >= KV_ACCESS_WRITE) cache__disturb(r->cache, e);
+        if (f.access[i] >= KV_ACCESS_RIGHTS) e->path.pins++;
         if (r->internal) cache__recall_names(r->cache, e->ino);
         if (r->op.code != KV_WRITE) cache__names_uncertain(r->cache, e);
     }
@@ -105,6 +101,7 @@ static void pin(struct request *r)
 
 void cache__request_unpin(struct request *r)
 {
+    for (unsigned i = 0; i < r->pinned.n; i++) r->pinned.entry[i]->path.pins -= r->pinned.access[i] >= KV_ACCESS_RIGHTS;
     while (r->pinned.n) r->pinned.entry[--r->pinned.n]->pins--;
     r->cache->requests.blind -= r->blind;
     r->blind = false;
@@ -187,7 +184,7 @@ static void settle_loans(const struct request *r, struct slice update)
     struct cache *c = r->cache;
     struct reader in = reader_of(update);
     for (unsigned i = 0; i < r->pinned.n; i++)
-        if (r->pinned.entry[i]->level == KV_LEASE_NONE) cache__recall_names(c, r->pinned.entry[i]->ino);
+        if (!cache__has_lease(r->pinned.entry[i])) cache__recall_names(c, r->pinned.entry[i]->ino);
     if (r->internal || kv_lease_renewal_decode(&in).epoch != c->epoch.id) return;
     for (struct kv_lease_image image; kv_lease_image_next(&in, &image);)
         if (image.kind == KV_IMAGE_GONE) loans_removed(c->kernel.names, image.ino);
@@ -207,9 +204,9 @@ static void take_outcome(struct request *r, const struct kv_reply *reply)
     cache__data_changed(c, &r->op, reply);
     cache__note_rewrite(c, &r->op, reply);
     if (r->op.code == KV_RENAME) note_new_names(r);
-    if (r->op.code == KV_CREATE && kv_created(&r->op, reply)) note_new_file(r, cache__entry(c, reply->attr.ino));
     if (kv_created(&r->op, reply))
         r->pinned.entry[0]->demand.child_misses.count = 0; /* Writing new files is no scan. */
+    if (r->op.code == KV_CREATE && kv_created(&r->op, reply)) note_new_file(r, cache__entry(c, reply->attr.ino));
 }
 
 /* Completes the reply to a LOOKUP that has overtaken the stream. The name is current if the directory is clean, and
@@ -265,6 +262,7 @@ static void on_reply(struct kv_call *call, const struct kv_reply *reply)
     if (reply->status >= 0 && r->op.code == KV_GETATTR) cache__note_attributes(c, &reply->attr);
     if (reply->status >= 0 && (r->op.code == KV_LOOKUP || kv_created(&r->op, reply)))
         cache__seen_at(c, cache__entry(c, reply->attr.ino), r->op.ino, r->op.name);
+    cache__paths_learn(c, &r->op, reply, r->ordered_at);
     r->user->session = call->session;
     r->user->seq = call->seq;
     cache__epoch_step(c);
@@ -433,6 +431,7 @@ static void order_query(struct request *r)
     for (unsigned i = 0; i < f.n; i++) r->chunk = max_u64(r->chunk, f.entry[i]->chunk);
     if (r->op.code == KV_STATFS || r->op.code == KV_VOLUME_STATFS) r->chunk = cache__stream_last_removal(c);
     r->overtakes = r->op.code == KV_LOOKUP;
+    r->ordered_at = c->now;
 }
 
 void cache__request_forward(struct request *r)
@@ -442,7 +441,7 @@ void cache__request_forward(struct request *r)
         return;
     }
     if (kv_is_change(r->op.code)) {
-        end_new_files(r->cache, &r->op);
+        end_names(r->cache, &r->op);
         pin(r);
         r->chunk = r->cache->stream.last_change;
         r->vetted = 0;

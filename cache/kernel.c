@@ -39,9 +39,11 @@ void cache__recall_names(struct cache *c, uint64_t ino)
     loans_recall_inode(c->kernel.names, ino);
 }
 
+void cache__recall_entries(struct cache *c, uint64_t dir) { loans_recall(names_now(c), dir); }
+
 bool cache__backs_names(struct cache *c, const struct entry *e)
 {
-    return e->level != KV_LEASE_NONE && loans_need_lease(names_now(c), e->ino);
+    return cache__has_lease(e) && loans_need_lease(names_now(c), e->ino);
 }
 
 void cache__disturb(const struct cache *c, struct entry *e)
@@ -54,6 +56,29 @@ static struct entry *leased(const struct cache *c, uint64_t ino)
 {
     struct entry *e = cache__valid_at(c, c->now) ? cache__find(c, ino) : NULL;
     return e && e->level >= KV_LEASE_ATTR ? e : NULL;
+}
+
+static bool is_passable(const struct cache *c, uint64_t ino)
+{
+    return cache__valid_at(c, c->now) && cache_has_passage(c, ino);
+}
+
+/* Where other clients are at work, they tend to move the directories that have just come into use. That makes a lent
+ * name stale, and a call that holds its directory's lock would wait for the timeout. */
+static bool is_established(const struct cache *c, const struct entry *e) { return c->now - e->path.since >= QUIET_NS; }
+
+static bool protects_owner(const struct cache *c, uint64_t ino)
+{
+    return is_passable(c, ino) ? is_established(c, cache__find(c, ino)) : leased(c, ino) != NULL;
+}
+
+/* A passage lends only the names of subdirectories, whose own leases protect them. */
+static struct entry *lender_of(const struct cache *c, struct loans_name at, const struct fs_attr *attr)
+{
+    if (at.dir != c->kernel.lendable_dir) return NULL;
+    if (!is_passable(c, at.dir)) return leased(c, at.dir);
+    const struct entry *child = attr && S_ISDIR(attr->mode) ? cache__find_named(c, at.dir, at.name) : NULL;
+    return child && child->ino == attr->ino && is_established(c, child) ? cache__find(c, at.dir) : NULL;
 }
 
 static bool is_searched(const struct cache *c, struct entry *dir)
@@ -73,11 +98,11 @@ static bool is_settled(const struct cache *c, const struct entry *dir)
  * gain nothing from a long loan, because its attributes time out. */
 uint64_t cache_lend_name(struct cache *c, struct loans_name at, const struct fs_attr *attr, int32_t thread)
 {
-    struct entry *dir = at.dir == c->kernel.lendable_dir ? leased(c, at.dir) : NULL;
+    struct entry *dir = lender_of(c, at, attr);
     struct loans_offer offer = {
         .at = at, .thread = thread, .subdirectory = attr && S_ISDIR(attr->mode) ? attr->ino : 0};
     if (!dir || (!offer.subdirectory && c->now < dir->loan.quiet_at)) return 0;
-    if (attr && !leased(c, attr->ino)) return 0;
+    if (attr && !protects_owner(c, attr->ino)) return 0;
     if (!attr && !cache__searches_note(c->kernel.searches, at, c->now)) return 0;
     offer.ino = attr ? attr->ino : 0;
     offer.absent = !attr;
@@ -94,6 +119,8 @@ static bool is_leased(void *cache, uint64_t dir)
 }
 
 bool cache_is_leased(struct cache *c, uint64_t ino) { return is_leased(cache__enter(c), ino); }
+
+static bool backs_loans(void *cache, uint64_t dir) { return is_leased(cache, dir) || is_passable(cache, dir); }
 
 static bool has_inode(void *cache, uint64_t ino)
 {
@@ -122,7 +149,7 @@ static bool expire(void *cache, uint64_t dir, struct slice names, uint64_t ticke
 void cache__kernel_init(struct cache *c)
 {
     struct loans_hooks hooks = {.arg = c,
-                                .is_leased = is_leased,
+                                .is_leased = backs_loans,
                                 .has_inode = has_inode,
                                 .invalidate = close_gate,
                                 .probe = probe,

@@ -103,6 +103,12 @@ bool cache__knows_name(const struct cache *c, const struct entry *dir, struct sl
     return true;
 }
 
+bool cache__is_listed_in(const struct cache *c, const struct entry *dir, const struct entry *e)
+{
+    return e->name && fs_child(c->fs, dir->ino, slice_str(e->name), NULL) == e->ino &&
+           cache__knows_name(c, dir, slice_str(e->name), NULL);
+}
+
 /* ---- dropping entries ---- */
 
 void cache__order_forget(struct cache *c, struct visit_order *order)

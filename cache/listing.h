@@ -37,6 +37,8 @@ struct listing *cache__listing(struct cache *c, struct entry *dir);
 /* Whether the replica is right about the name. If so, it is also right up to *last, or to the end if that is empty.
  * `last` may be NULL, and is valid until a page arrives or a lease goes. */
 bool cache__knows_name(const struct cache *c, const struct entry *dir, struct slice name, struct slice *last);
+/* Whether the directory's lease confirms the last known name of `e`. */
+bool cache__is_listed_in(const struct cache *c, const struct entry *dir, const struct entry *e);
 /* Whether `op` is a LOOKUP or READDIR for which the pages suffice. */
 bool cache__pages_cover(const struct cache *c, const struct entry *dir, const struct kv_op *op);
 /* Cuts the replica's reply to a READDIR at the end of the current entries, and reads ahead. */

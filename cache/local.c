@@ -11,15 +11,40 @@
 #define LOCAL_COPY_MAX   ((uint64_t)256 * KIB) /* Larger copies share extents in the store, at the price of a commit. */
 #define LOCAL_UNLINK_MAX ((uint64_t)8 * MIB)   /* The removal of a larger file shows at once in df on other mounts. */
 
+/* Returns an empty name, which leads to no inode, if the replica's entry may be outdated. */
+static struct slice if_current(const struct cache *c, uint64_t ino, struct slice name)
+{
+    const struct entry *dir = name.n ? cache__find(c, ino) : NULL;
+    bool outdated = dir && dir->listing && !cache__is_dots(name) && !cache__knows_name(c, dir, name, NULL);
+    return outdated ? slice_str("") : name;
+}
+
+static void add_to_footprint(void *ctx, uint64_t ino, enum kv_access access)
+{
+    struct footprint *f = ctx;
+    check(f->n < FOOTPRINT_MAX);
+    f->entry[f->n] = cache__entry(f->cache, ino);
+    f->access[f->n++] = access;
+}
+
+struct footprint cache__footprint(struct cache *c, const struct kv_op *op)
+{
+    struct footprint f = {.cache = c};
+    struct kv_op known = *op;
+    known.name = if_current(c, op->ino, op->name);
+    known.name2 = if_current(c, op->ino2, op->name2);
+    if (op->code != KV_GET) kv_footprint(c->fs, &known, add_to_footprint, &f);
+    return f;
+}
+
 /* Whether no change in flight uses the inode's only name. A blind change then cannot touch it. */
 static bool is_anchored(const struct cache *c, const struct entry *e)
 {
     struct fs_attr attr;
     if (e->ino == FS_ROOT_INO) return true;
-    if (cache__new_among(c, e)) return fs_getattr(c->fs, e->ino, &attr) == 0 && attr.nlink == 1;
     const struct entry *dir = cache__find(c, e->parent);
-    if (!dir || dir->pins || !e->name || fs_child(c->fs, dir->ino, slice_str(e->name), NULL) != e->ino) return false;
-    if (!cache__knows_name(c, dir, slice_str(e->name), NULL)) return false;
+    if (!cache__is_named(c, e) && (!dir || dir->pins || !cache__is_listed_in(c, dir, e))) return false;
+    if (e->path.passage) return true;
     return fs_getattr(c->fs, e->ino, &attr) == 0 && (S_ISDIR(attr.mode) || attr.nlink == 1);
 }
 
@@ -83,13 +108,32 @@ static bool scan_waits(const struct footprint *f, const struct kv_op *op, bool r
     return pauses;
 }
 
-/* The kernel gets no loan of the name, because the directory has no lease. */
-static bool look_up_new_file(const struct footprint *f, const struct kv_op *op, struct kv_reply *reply)
+/* Returns the inode that the query is about, or NULL if that depends on a name that no lease protects. */
+static struct entry *subject_of(const struct footprint *f, const struct kv_op *op)
+{
+    const struct cache *c = f->cache;
+    if (op->code != KV_LOOKUP) return f->entry[0];
+    const struct entry *dir = f->entry[0];
+    if (f->n == 2 && cache__knows_name(c, dir, op->name, NULL) && is_settled(c, dir)) return f->entry[1];
+    return cache__find_named(c, op->ino, op->name);
+}
+
+/* Answers a step of a path walk from a protected name or a passage (paths.h). */
+static bool try_walk(const struct footprint *f, const struct kv_op *op, struct kv_reply *reply)
 {
     struct cache *c = f->cache;
-    const struct entry *e = op->code == KV_LOOKUP ? cache__find_new(c, op->ino, op->name) : NULL;
-    if (!e || f->entry[0]->level != KV_LEASE_NONE || !is_settled(c, e) || !cache__valid_at(c, c->now)) return false;
-    kv_replica_query(c->replica, &(struct kv_op){.code = KV_GETATTR, .ino = e->ino}, reply);
+    struct entry *e = f->n && cache__valid_at(c, c->now) ? subject_of(f, op) : NULL;
+    if (!e) return false;
+    if (e->path.passage) {
+        const bool is_suspended = e->path.pins || (c->requests.blind && !is_anchored(c, e));
+        if (is_suspended || !cache__passage_covers(e->path.passage, op)) return false;
+        *reply = cache__passage_reply(e->path.passage, op);
+    } else {
+        if (op->code != KV_LOOKUP || e->level < KV_LEASE_ATTR || !is_settled(c, e)) return false;
+        cache__note_saved(e, KV_LEASE_SHARED, CONTENTION_QUERY);
+        kv_replica_query(c->replica, &(struct kv_op){.code = KV_GETATTR, .ino = e->ino}, reply);
+    }
+    cache__entry(c, e->ino);
     return true;
 }
 
@@ -100,7 +144,7 @@ static enum verdict try_query(struct cache *c, const struct kv_op *op, bool may_
     if (op->code == KV_SEEK || op->code == KV_EDITS) return VERDICT_FORWARD;
     enum verdict verdict = check_leases(&f, op, may_ask);
     if (verdict != VERDICT_DONE) {
-        if (look_up_new_file(&f, op, reply)) return VERDICT_DONE;
+        if (try_walk(&f, op, reply)) return VERDICT_DONE;
         bool requested = verdict == VERDICT_STALL;
         return (may_ask || requested) && scan_waits(&f, op, requested) ? VERDICT_STALL : VERDICT_FORWARD;
     }
@@ -123,8 +167,9 @@ static bool is_heavy(const struct cache *c, const struct kv_op *op)
 
 static void mark_changed(struct cache *c, struct entry *e, uint64_t chunk)
 {
+    struct contention *new_files = cache__new_among(c, e);
     e->chunk = chunk;
-    cache__new_files_saved_commit(cache__new_among(c, e));
+    if (new_files) contention_saved(new_files, CONTENTION_COMMIT);
     cache__note_saved(e, KV_LEASE_EXCLUSIVE, CONTENTION_COMMIT);
     cache__disturb(c, e);
     cache__hold(c, e, KV_LEASE_EXCLUSIVE);
@@ -153,7 +198,8 @@ static void note_names(const struct footprint *f, const struct kv_op *op)
     if (op->code == KV_RENAME && op->flags & FS_RENAME_EXCHANGE) cache__seen_at(c, f->entry[3], op->ino, op->name);
     for (unsigned i = 0; i < f->n; i++) {
         if (f->access[i] != KV_ACCESS_MOVE) continue;
-        cache__end_new(c, f->entry[i]);
+        cache__unname(c, f->entry[i]);
+        f->entry[i]->path.since = c->now;
         bool exists = fs_getattr(c->fs, f->entry[i]->ino, &attr) == 0;
         f->entry[i]->unlinked = !exists || attr.nlink == 0;
         if (!exists) loans_removed(c->kernel.names, f->entry[i]->ino);
@@ -219,6 +265,14 @@ static bool uses_damaged_file(const struct footprint *f, const struct kv_op *op)
     return false;
 }
 
+/* Only the store can recall the passages of other mounts. */
+static bool breaks_passage(const struct footprint *f)
+{
+    for (unsigned i = 0; i < f->n; i++)
+        if (f->access[i] >= KV_ACCESS_RIGHTS && f->entry[i]->path.is_passed) return true;
+    return false;
+}
+
 static enum verdict try_change(struct cache *c, const struct kv_op *op, bool may_ask, struct kv_reply *reply)
 {
     if (op->data.n > LOCAL_WRITE_MAX || !kv_streamable(c->fs, op)) return VERDICT_FORWARD;
@@ -227,6 +281,7 @@ static enum verdict try_change(struct cache *c, const struct kv_op *op, bool may
     struct footprint f = cache__footprint(c, op);
     if (uses_damaged_file(&f, op)) return VERDICT_FORWARD;
     if (op->code == KV_UNLINK && removable_bytes(&f, op) >= LOCAL_UNLINK_MAX) return VERDICT_FORWARD;
+    if (breaks_passage(&f)) return VERDICT_FORWARD;
     enum verdict verdict = check_leases(&f, op, may_ask);
     if (verdict == VERDICT_FORWARD) return verdict;
     if ((op->code == KV_CREATE || op->code == KV_MKNOD) && c->epoch.next_ino == c->epoch.end_ino) {

@@ -5,6 +5,7 @@
 #include "cache/state.h"
 
 #define EXCLUSIVE_IDLE_NS (1 * NS_PER_S)
+#define PASSAGE_IDLE_NS   (10 * NS_PER_S)
 #define SIBLING_IDLE_NS   (50 * NS_PER_MS)
 #define CHECK_NS          (50 * NS_PER_MS)
 #define REPEAT_NS         (2 * NS_PER_MS) /* for an invalidation that came before the kernel knew the inode */
@@ -32,7 +33,8 @@ static void set_held(struct cache *c, struct entry *e, enum kv_lease held)
 
 static void set_level(struct cache *c, struct entry *e, enum kv_lease level)
 {
-    if (level < KV_LEASE_EXCLUSIVE) cache__end_new(c, e);
+    if (level < KV_LEASE_EXCLUSIVE) e->path.is_new = e->path.is_passed = false;
+    if (!cache__has_lease(e)) e->path.since = c->now;
     e->level = level;
 }
 
@@ -40,6 +42,7 @@ void cache__hold(struct cache *c, struct entry *e, enum kv_lease level)
 {
     set_level(c, e, level);
     set_held(c, e, level);
+    cache__set_passage(&c->entries, e, NULL);
     list_remove(&e->aging);
     if (level != KV_LEASE_EXCLUSIVE) return;
     e->changed = c->now;
@@ -47,15 +50,25 @@ void cache__hold(struct cache *c, struct entry *e, enum kv_lease level)
     cache__tick_by(c, c->now + EXCLUSIVE_IDLE_NS);
 }
 
-/* Drops all that a lease has covered, except for the replica's rows. */
+/* Drops all that a lease has covered, except for the replica's rows and what a passage still covers. */
 static void stop_relying(struct cache *c, struct entry *e)
 {
     set_level(c, e, KV_LEASE_NONE);
+    if (!e->path.passage) cache__unname(c, e);
     e->demand.misses = e->demand.served = 0;
     cache__data_truncate(c, e->ino, 0);
     cache__invalidate(c, e);
-    cache__recall_names(c, e->ino);
+    (e->path.passage ? cache__recall_entries : cache__recall_names)(c, e->ino);
     cache__names_uncertain(c, e);
+}
+
+static void end_passage(struct cache *c, struct entry *e)
+{
+    if (!e->path.passage) return;
+    check(e->level == KV_LEASE_NONE);
+    cache__set_passage(&c->entries, e, NULL);
+    cache__unname(c, e);
+    cache__recall_names(c, e->ino);
 }
 
 static void drop(struct cache *c, struct entry *e)
@@ -75,14 +88,21 @@ static bool is_left_to_others(const struct cache *c, const struct entry *e)
            fs_getattr(c->fs, e->ino, &attr) == 0 && attr.size <= SMALL_FETCH;
 }
 
+static enum kv_lease needed_lease(const struct cache *c, const struct entry *e)
+{
+    const enum kv_lease needed = e->level != KV_LEASE_NONE ? e->level : cache__kernel_needs(c, e);
+    return needed == KV_LEASE_NONE && e->path.passage ? KV_LEASE_NAME : needed;
+}
+
 void cache__release(struct cache *c, struct entry *e, enum kv_lease keep)
 {
+    if (keep == KV_LEASE_NONE) end_passage(c, e);
     if (keep < KV_LEASE_ATTR || is_left_to_others(c, e)) drop(c, e);
     /* Others are about to see local changes, whose callers may not have updated the kernel's attributes yet. */
     if (e->level == KV_LEASE_EXCLUSIVE) cache__invalidate(c, e);
     if (e->level > keep) set_level(c, e, keep);
     cache__scan_released(c, e);
-    enum kv_lease needed = e->level != KV_LEASE_NONE ? e->level : cache__kernel_needs(c, e);
+    enum kv_lease needed = needed_lease(c, e);
     if (needed < e->held || (e->demand.asking && !e->demand.withdrawn)) {
         e->demand.withdrawn = e->demand.asking;
         set_held(c, e, needed);
@@ -154,7 +174,7 @@ static void sweep_below(struct cache *c, struct entry *dir, struct sweep *sweep,
         uint64_t bytes = data_cost(c, e);
         bool keeps = is_in_use(c, e) || bytes > sweep->bytes;
         if (!keeps) sweep->bytes -= bytes;
-        bool returns = !keeps && e->level != KV_LEASE_NONE;
+        bool returns = !keeps && cache__has_lease(e);
         --*(returns ? &sweep->returns : &sweep->skips);
         if (returns) cache__release(c, e, KV_LEASE_NONE);
         if (!keeps) sweep_below(c, e, sweep, depth + 1);
@@ -173,18 +193,33 @@ static void run_sweep(struct cache *c, struct sweep *sweep)
     sweep_below(c, sweep->top, sweep, 0);
 }
 
+/* A directory that is merely cached keeps nothing, because its removal would need a second recall. */
+static void keep_paths(struct cache *c, struct entry *e)
+{
+    if (c->now - e->used >= SUBTREE_IDLE_NS && !contention_is_recent(&e->demand.shared, c->now)) return;
+    cache__protect_children(c, e);
+    cache__keep_passage(c, e);
+}
+
 static void answer_recall(struct cache *c, const struct kv_lease_request *recall, struct sweep *sweep)
 {
     struct entry *e = cache__find(c, recall->ino);
+    if (e && e->path.passage && recall->level == KV_LEASE_NONE) {
+        c->stats.recalls++;
+        cache__release(c, e, KV_LEASE_NONE);
+    }
     /* The leader repeats a recall until the return has been applied. */
     if (!e || e->level <= recall->level) return;
     uint64_t cost = cache__stream_recall_ns(c);
     c->stats.recalls++;
     if (e->level == KV_LEASE_EXCLUSIVE) {
         contention_lost(&e->demand.exclusive, c->now, cost);
-        cache__new_files_recalled(cache__new_among(c, e), c->now, cost);
+        /* One listing recalls many new files, which counts as one loss. */
+        struct contention *new_files = cache__new_among(c, e);
+        if (new_files && contention_may_ask(new_files, c->now)) contention_lost(new_files, c->now, cost);
         cache__share_unchanged(c, SIBLING_IDLE_NS);
     }
+    if (recall->level == KV_LEASE_NAME) keep_paths(c, e);
     cache__release(c, e, recall->level);
     if (recall->level >= KV_LEASE_SHARED) return;
     cache__disturb(c, e);
@@ -213,7 +248,8 @@ void cache__release_idle(struct cache *c)
         struct entry *e = container_of(link, struct entry, aging);
         check(e->level < e->held);
         cache__invalidate(c, e);
-        if (cache__kernel_needs(c, e) < e->held) cache__release(c, e, KV_LEASE_NONE);
+        if (c->now - e->used >= PASSAGE_IDLE_NS) end_passage(c, e);
+        if (needed_lease(c, e) < e->held) cache__release(c, e, KV_LEASE_NAME);
     }
     if (c->stream.records.n != queued) cache__stream_flush(c);
     if (!list_empty(&c->leases.exclusive) || !list_empty(&c->leases.deferred)) cache__tick_by(c, c->now + CHECK_NS);
@@ -230,6 +266,7 @@ void cache__release_epoch(struct cache *c)
     {
         struct entry *e = container_of(link, struct entry, lru);
         cache__listing_forget(c, e);
+        end_passage(c, e);
         if (e->level != KV_LEASE_NONE) stop_relying(c, e);
         cache__scan_released(c, e);
         cache__hold(c, e, KV_LEASE_NONE);

@@ -9,7 +9,7 @@
  *   recovery.c  applies changes late           loss.c      reports those that cannot be applied
  *   rescue*.c   saves them in lost+found       pace.c      limits the uncommitted bytes
  *   wall.c      estimates the leader's clock   forward.c   sends calls to the cluster
- *   new_files.c in shared directories
+ *   paths.c     walks through busy directories
  *   listing.c   pages of large directories     scan.c      asks for leases ahead of a program
  *   loans.c     names that the kernel has      turns.c     shares the link between users
  *   snapshots.c metadata of named snapshots    tour.c      reads their directories ahead
@@ -27,6 +27,8 @@
  *      |                             |
  *      +-------- DEFERRED <----------+  if the kernel may still get the attributes:
  *        it has dropped them            `level` is NONE, and `held` stays ATTR
+ *
+ * A passage (paths.h) is deferred in the same way, with `held` at NAME.
  *
  * All leases belong to one epoch, and they all become NONE without a return when it ends:
  *
@@ -52,7 +54,7 @@
 #include "base/contention.h"
 #include "cache/cache.h"
 #include "cache/listing.h"
-#include "cache/new_files.h"
+#include "cache/paths.h"
 #include "cache/pattern.h"
 #include "cache/ranges.h"
 #include "cache/scan.h"
@@ -109,8 +111,11 @@ struct entry {
     struct loan loan;
     struct scan_marks scan;
     struct listing *listing; /* may be NULL */
-    struct cache_new_files *new_files;
+    struct cache_path path;
+    struct contention *new_files; /* of a directory that has had one (forward.c); otherwise NULL */
 };
+
+static inline bool cache__has_lease(const struct entry *e) { return e->level != KV_LEASE_NONE || e->path.passage; }
 
 struct entries {
     bool shrunk;        /* Memory has been freed since the last call of that hook. */
@@ -159,7 +164,7 @@ struct leases {
     uint64_t grown_after;
     struct list acquisitions;
     struct list exclusive; /* entries, least recently changed first */
-    struct list deferred;  /* entries whose return waits for a kernel timeout */
+    struct list deferred;  /* passages, and entries whose return waits for a kernel timeout */
 };
 
 struct requests {
@@ -241,14 +246,17 @@ struct entry *cache__entry(struct cache *c, uint64_t ino);
 void cache__entry_free(struct entries *table, struct entry *e);
 void cache__set_parent(struct cache *c, struct entry *e, uint64_t parent);
 void cache__seen_at(struct cache *c, struct entry *e, uint64_t parent, struct slice name);
-/* Makes the file new (new_files.h) under its last known name. */
-void cache__begin_new(struct cache *c, const struct entry *e);
-/* `e` may be NULL, and need not be new. */
-void cache__end_new(struct cache *c, const struct entry *e);
-/* Returns the new file with this name, or NULL. */
-struct entry *cache__find_new(const struct cache *c, uint64_t dir, struct slice name);
-/* Returns the new files of the entry's directory if it is one of them, or else NULL. */
-struct cache_new_files *cache__new_among(const struct cache *c, const struct entry *e);
+/* These keep the index of named entries (paths.h). For cache__unname(), `e` may be NULL and need not be named. */
+void cache__name(struct cache *c, struct entry *e);
+void cache__unname(struct cache *c, const struct entry *e);
+bool cache__is_named(const struct cache *c, const struct entry *e);
+struct entry *cache__find_named(const struct cache *c, uint64_t dir, struct slice name);
+/* Frees the previous passage, and takes ownership of this one, which may be NULL. */
+void cache__set_passage(struct entries *table, struct entry *e, struct cache_passage *passage);
+/* Makes a named file new. */
+void cache__begin_new(struct cache *c, struct entry *e);
+/* Returns `new_files` of the entry's directory if it is one of them, or else NULL. */
+struct contention *cache__new_among(const struct cache *c, const struct entry *e);
 /* Stores the last known name of the inode and returns its directory, or returns 0. */
 uint64_t cache__locate(const struct cache *c, uint64_t ino, char name[FS_NAME_MAX + 1]);
 #define LOGGED_PATH_BYTES 900u /* fits into a line of the log */
@@ -260,11 +268,11 @@ static inline bool cache__is_dots(struct slice name)
 {
     return slice_eq(name, slice_str(".")) || slice_eq(name, slice_str(".."));
 }
-struct footprint cache__footprint(struct cache *c, const struct kv_op *op);
 /* Records an event, and returns how many there have been in the current window. */
 uint32_t cache__burst(struct burst *burst, uint64_t now, uint64_t window);
 
 /* ---- local.c ---- */
+struct footprint cache__footprint(struct cache *c, const struct kv_op *op);
 enum verdict {
     VERDICT_DONE,
     VERDICT_STALL, /* Try again after the next grant, commit or fetch. */
@@ -309,7 +317,8 @@ void cache__acquisitions_free(struct cache *c);
 /* ---- release.c ---- */
 /* Records a lease that the store has granted, or a change under an exclusive one. */
 void cache__hold(struct cache *c, struct entry *e, enum kv_lease level);
-/* Stops relying on more than `keep`, and returns the rest as soon as the kernel's cache allows. */
+/* Stops relying on more than `keep`, and returns the rest as soon as the kernel's cache allows. It begins no
+ * passage, and only KV_LEASE_NONE ends one. */
 void cache__release(struct cache *c, struct entry *e, enum kv_lease keep);
 /* Answers the recalls in the reply to a poll. */
 void cache__recall(struct cache *c, struct reader *recalls);
@@ -361,6 +370,8 @@ void cache__kernel_tick(struct cache *c);
 void cache__disturb(const struct cache *c, struct entry *e);
 /* The names of the directory may change without the kernel's knowledge. */
 void cache__recall_names(struct cache *c, uint64_t ino);
+/* The same, but its own name and its owner stay protected. */
+void cache__recall_entries(struct cache *c, uint64_t dir);
 /* Whether returning the lease would make lent names stale, which can hold calls until they time out. */
 bool cache__backs_names(struct cache *c, const struct entry *e);
 /* Repeats an invalidation that has failed, too. */

@@ -17,7 +17,7 @@ static void on_done(struct kv_call *call, const struct kv_reply *reply)
     reply = mount__alias_restore(r, reply, &aliased);
     if (mount__fence_reply(r, reply) || mount__inotify_postpone(r, reply)) return;
     mount__inotify_note_reply(r, reply);
-    mount__last_known_note(r->m, &call->op, reply);
+    if (reply->index || !cache_is_walk(&call->op)) mount__last_known_note(r->m, &call->op, reply);
     if (reply->status == -ENOENT && !mount__export_from_nfs(r) && mount__removed_answer(r->m, &call->op, &removed))
         reply = &removed;
     if (reply->status >= 0 && kv_is_change(call->op.code)) {

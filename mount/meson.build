@@ -7,6 +7,7 @@ mount_sources = files(
   'caller/loader.c',
   'caller/namespaces.c',
   'caller/owner.c',
+  'caller/permission_check.c',
   'caller/proc_status.c',
   'caller/program.c',
   'caller/rights.c',

@@ -1,5 +1,7 @@
 /* ops_attr.c - attributes: getattr, setattr, statfs. */
 #include "mount/caller/owner.h"
+#include "mount/caller/permission_check.h"
+#include "mount/kernel/checks.h"
 #include "mount/kernel/growing.h"
 #include "mount/locks.h"
 #include "mount/ops/access.h"
@@ -17,6 +19,14 @@ static void finish_getattr(struct request *r, const struct kv_reply *reply)
     mount__order_getattr(r, &reply->attr, mount__send);
 }
 
+/* What an inspector gets is passed on to the callers that wait for its check. */
+static bool needs_only_permissions(const struct request *r, fuse_ino_t ino)
+{
+    const pid_t caller = fuse_req_ctx(r->req)->pid;
+    if (r->statx || !cache_has_passage(r->m->cache, mount__inode_of(ino))) return false;
+    return !mount__check_of_thread(r->m, caller) && permission_check__is_caller(caller);
+}
+
 /* The kernel passes a handle only when it needs the size itself: for lseek(SEEK_END) and for cached reads. */
 void mount__op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
@@ -27,6 +37,7 @@ void mount__op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
     r->needs_size = fi != NULL;
     if (fi) r->fi.fh = fi->fh;
     r->statx = r->m->kernel.statx;
+    if (needs_only_permissions(r, ino)) r->call.op.flags |= CACHE_WALK;
     r->shrinks = mount__node_get(r->m, ino)->pages.shrinks;
     mount__quickstat_send(r, ino);
 }

@@ -140,6 +140,7 @@ void mount__op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
     if (own && r->dentry[0].n) r->finish = finish_on_path;
     if (own || r->dentry[0].n == 0) return mount__send(r);
     r->call.op.name = name_in(&r->dentry[0]);
+    r->call.op.flags |= CACHE_WALK; /* Old attributes are not lent, so stat(2) goes on to send a GETATTR. */
     mount__order_before_lookup(r, mount__send);
 }
 

@@ -19,7 +19,10 @@ static void borrow(struct party *p, uint64_t dir, const char *name)
 {
     p->borrows_names = true;
     p->name_lent_ns = 0;
-    for (unsigned i = 0; i < 100 && !p->name_lent_ns; i++) rig_call(p, named(KV_LOOKUP, dir, name));
+    for (unsigned i = 0; i < 100 && !p->name_lent_ns; i++) {
+        sim_sleep(p->cluster, 1);
+        rig_call(p, named(KV_LOOKUP, dir, name));
+    }
     assert_true(p->name_lent_ns > 0);
     p->borrows_names = false;
 }

@@ -117,11 +117,12 @@ static void nobody_waits_for_a_writer_that_misses_its_turn(void **state)
 
 /* ---- parents ---- */
 
-/* The kernel checks the permissions of each directory of a path, and then looks up the next name. */
+/* The kernel checks the permissions of each directory of a path, and then looks up the next name. Only the
+ * directory's own lease covers an absent one. */
 static void resolve_path(struct scene *s)
 {
     succeed(&s->r.a, named(KV_GETATTR, FS_ROOT_INO, ""));
-    succeed(&s->r.a, named(KV_LOOKUP, FS_ROOT_INO, "d"));
+    assert_int_equal(rig_call(&s->r.a, named(KV_LOOKUP, FS_ROOT_INO, "absent")), -ENOENT);
 }
 
 static void start_far_away(struct scene *s)

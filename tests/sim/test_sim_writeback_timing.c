@@ -276,10 +276,15 @@ static void a_late_change_raises_the_time_that_a_reader_saw(void **state)
 
 static void a_busy_ancestor_costs_no_commits(void **state)
 {
-    enum { FILES = 300 };
+    enum { FILES = 200 };
     struct scene s;
     char name[16];
+    static const char *const links[] = {"x", "y"}; /* A lease protects only one name, so their lookups are sent. */
     start(&s);
+    for (unsigned i = 0; i < 2; i++) {
+        const struct kv_op link = {.code = KV_LINK, .ino = s.file, .ino2 = FS_ROOT_INO, .name = slice_str(links[i])};
+        assert_int_equal(rig_call(&s.r.a, link), 0);
+    }
     for (unsigned i = 0; i < 4; i++) {
         sim_sleep(s.r.cluster, i ? 4500 : 0);
         rig_warm(&s.r.a, FS_ROOT_INO, "d");
@@ -288,8 +293,11 @@ static void a_busy_ancestor_costs_no_commits(void **state)
     }
     uint64_t commits = sim_applied_last(s.r.cluster->checks);
     for (unsigned i = 0; i < FILES; i++) {
-        assert_int_equal(rig_call(&s.r.a, named(KV_LOOKUP, FS_ROOT_INO, "d")), 0);
+        assert_int_equal(rig_call(&s.r.a, named(KV_LOOKUP, FS_ROOT_INO, links[i % 2])), 0);
         assert_true(s.r.a.took_ns > 0);
+        assert_int_equal(s.r.a.reply.attr.size, strlen("synced") + i);
+        rig_append(&s.r.a, s.file, "+");
+        locally(&s.r.a, named(KV_LOOKUP, FS_ROOT_INO, "d"));
         assert_int_equal(s.r.a.reply.attr.size, 1 + i);
         snprintf(name, sizeof name, "%u", i);
         rig_make(&s.r.a, s.dir, name, S_IFREG);

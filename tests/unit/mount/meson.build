@@ -3,6 +3,8 @@ foreach name : ['node', 'dir', 'signals', 'moves', 'originals', 'overwritten', '
   test('mount-' + name, executable('test_mount_' + name, 'test_mount_' + name + '.c', dependencies: [mount_dep, cmocka]),
     suite: 'unit', timeout: 300)
 endforeach
+test('mount-permission-check',
+  executable('test_mount_permission_check', 'test_mount_permission_check.c', dependencies: [mount_dep, cmocka]), suite: 'unit')
 test('mount-ledger', executable('test_mount_ledger', 'test_mount_ledger.c', dependencies: [mount_dep, io_dep, cmocka]),
   args: files('../../fixtures/mount-ledger-1', '../../fixtures/mount-ledger-2', '../../fixtures/mount-ledger-4',
     '../../fixtures/mount-ledger-5', '../../fixtures/mount-ledger-6'),

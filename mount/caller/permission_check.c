@@ -1,0 +1,70 @@
+/* permission_check.c - see permission_check.h. */
+#include "mount/caller/permission_check.h"
+
+#include <sched.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "mount/caller/proc.h"
+
+enum { TEXT_MAX = 1024, STATE_FIELD = 3, PROCESSOR_FIELD = 39, DECIMAL = 10 };
+enum { ATTEMPTS = 8 }; /* A thread goes to sleep a few microseconds after it has sent its request. */
+
+/* Returns the next line if this one is a frame of the function, or else NULL. A compiler can add a suffix to a name. */
+static const char *after_frame(const char *line, const char *function)
+{
+    const char *name = strchr(line, ' '), *end = strchr(line, '\n');
+    const size_t length = strlen(function);
+    if (!name || !end || strncmp(name + 1, function, length) != 0) return NULL;
+    return name[1 + length] == '+' || name[1 + length] == '.' ? end + 1 : NULL;
+}
+
+/* Only the innermost request counts, and fuse_perm_getattr() is usually inlined. */
+bool permission_check__is_in_stack(const char *stack)
+{
+    const char *sender = strstr(stack, " fuse_do_getattr");
+    const char *caller = sender ? after_frame(sender, "fuse_do_getattr") : NULL;
+    return caller && (after_frame(caller, "fuse_permission") || after_frame(caller, "fuse_perm_getattr"));
+}
+
+/* The mount often preempts the thread that has woken it, which is then still runnable. */
+bool permission_check__is_at_rest(const char *stat, int processor)
+{
+    const char *name_end = strrchr(stat, ')');
+    const char *field = name_end ? strchr(name_end, ' ') : NULL;
+    if (field && (field[1] == 'S' || field[1] == 'D')) return true;
+    for (unsigned n = STATE_FIELD; field && n < PROCESSOR_FIELD; n++) field = strchr(field + 1, ' ');
+    return field && strchr(field + 1, ' ') && strtol(field, NULL, DECIMAL) == processor;
+}
+
+static bool read_text(pid_t thread, const char *file, char text[TEXT_MAX])
+{
+    const ssize_t size = proc_read(thread, file, text, TEXT_MAX - 1);
+    text[size > 0 ? size : 0] = '\0';
+    return size >= 0;
+}
+
+/* The answer holds for the whole process, and a security module may log each refusal. */
+static bool can_read_stacks(void)
+{
+    static enum { UNKNOWN, READABLE, HIDDEN } stacks;
+    char text[TEXT_MAX];
+    if (stacks == UNKNOWN) stacks = proc_shows_threads() && read_text(getpid(), "stack", text) ? READABLE : HIDDEN;
+    return stacks == READABLE;
+}
+
+/* The stack of a running thread is empty or, without the ORC unwinder, can show the frames of an earlier call. */
+bool permission_check__is_caller(pid_t thread)
+{
+    char text[TEXT_MAX];
+    if (!thread || !can_read_stacks()) return false;
+    for (unsigned attempt = 0; attempt < ATTEMPTS; attempt++) {
+        const int processor = sched_getcpu();
+        if (!read_text(thread, "stat", text)) return false;
+        if (!permission_check__is_at_rest(text, processor) || processor != sched_getcpu()) continue;
+        if (!read_text(thread, "stack", text)) return false;
+        if (*text) return permission_check__is_in_stack(text);
+    }
+    return false;
+}

@@ -1,0 +1,299 @@
+/* Mount B walks through d/sub while mount A fills d (cache/paths.h). */
+#include "tests/sim/writeback_scene.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "cache/paths.h"
+
+enum { FILES = 200, OWNER = 7, MODE = 0750 };
+
+static struct rig rig;
+static uint64_t dir;
+
+static struct kv_op walking(enum kv_code code, uint64_t ino, const char *name)
+{
+    return (struct kv_op){.code = code, .ino = ino, .name = slice_str(name), .flags = CACHE_WALK};
+}
+
+static struct kv_op setting(uint32_t field)
+{
+    return (struct kv_op){.code = KV_SETATTR, .ino = dir, .flags = field, .mode = MODE, .uid = OWNER, .gid = OWNER};
+}
+
+static struct kv_op renaming(uint64_t parent, const char *from, const char *to)
+{
+    return (struct kv_op){
+        .code = KV_RENAME, .ino = parent, .name = slice_str(from), .ino2 = parent, .name2 = slice_str(to)};
+}
+
+static struct fs_attr succeed(struct party *p, struct kv_op op)
+{
+    assert_int_equal(rig_call(p, op), 0);
+    return p->reply.attr;
+}
+
+static void walk(void)
+{
+    succeed(&rig.b, walking(KV_LOOKUP, FS_ROOT_INO, "d"));
+    succeed(&rig.b, walking(KV_GETATTR, dir, ""));
+    rig_call(&rig.b, named(KV_GETXATTR, dir, FS_XATTR_ACL_ACCESS));
+    succeed(&rig.b, walking(KV_LOOKUP, dir, "sub"));
+}
+
+static void fill(struct party *writer)
+{
+    static unsigned count;
+    for (unsigned i = 0; i < FILES; i++) {
+        char name[16];
+        snprintf(name, sizeof name, "%u", ++count);
+        rig_make(writer, dir, name, S_IFREG);
+        walk();
+        sim_sleep(rig.cluster, 2);
+    }
+}
+
+static void prepare(enum format_level level, bool is_older)
+{
+    const struct cache_config writer = {.bytes = ROOMY, .writeback = true, .lacks_passages = is_older};
+    rig_start_mounts(&rig, writer, (struct cache_config){.bytes = ROOMY}, level);
+    dir = rig_make(&rig.kv, FS_ROOT_INO, "d", S_IFDIR);
+    rig_make(&rig.kv, dir, "sub", S_IFDIR);
+    rig_put(&rig.kv, "d/f", "old");
+    rig_warm(&rig.b, FS_ROOT_INO, "d");
+    rig_warm(&rig.b, dir, "sub");
+    rig_warm(&rig.b, dir, "f");
+}
+
+static void start_busy(void)
+{
+    prepare(LEVEL_NEWEST, false);
+    fill(&rig.a);
+    assert_true(cache_has_passage(rig.b.cache, dir));
+    assert_int_equal(rig.a.took_ns, 0);
+}
+
+static void neither_mount_waits_and_stat_is_exact(void **state)
+{
+    start_busy();
+    const uint64_t misses = cache_stats(rig.b.cache).misses, changes = cache_stats(rig.a.cache).synchronous_changes;
+    fill(&rig.a);
+    assert_int_equal(cache_stats(rig.b.cache).misses, misses);
+    assert_int_equal(cache_stats(rig.a.cache).synchronous_changes, changes);
+    assert_int_equal(succeed(&rig.b, named(KV_GETATTR, dir, "")).size, 2 * FILES + 2);
+    rig_stop(&rig);
+}
+
+static void permissions_follow_the_changes_of_every_client(void **state)
+{
+    static const uint32_t fields[] = {FS_SET_MODE, FS_SET_UID, FS_SET_GID};
+    struct party *parties[] = {&rig.a, &rig.b, &rig.kv};
+    for (unsigned i = 0; i < 9; i++) {
+        start_busy();
+        const struct fs_attr set = succeed(parties[i / 3], setting(fields[i % 3]));
+        const struct fs_attr seen = succeed(&rig.b, walking(KV_GETATTR, dir, ""));
+        assert_true(seen.mode == set.mode && seen.uid == set.uid && seen.gid == set.gid);
+        succeed(&rig.a, SYNC);
+        rig_stop(&rig);
+    }
+}
+
+static void names_follow_the_changes_of_every_client(void **state)
+{
+    struct party *parties[] = {&rig.a, &rig.b, &rig.kv};
+    for (unsigned i = 0; i < 12; i++) {
+        start_busy();
+        const struct kv_op changes[] = {renaming(FS_ROOT_INO, "d", "x"), renaming(dir, "sub", "x"),
+                                        named(KV_RMDIR, dir, "sub"), named(KV_UNLINK, dir, "f")};
+        const struct kv_op lookup = walking(KV_LOOKUP, changes[i % 4].ino, (const char *)changes[i % 4].name.p);
+        locally(&rig.b, lookup);
+        succeed(parties[i / 4], changes[i % 4]);
+        assert_int_equal(rig_call(&rig.b, lookup), -ENOENT);
+        rig_stop(&rig);
+    }
+}
+
+static void on_done(struct kv_call *call, const struct kv_reply *reply) {}
+
+static void an_own_change_in_flight_suspends_the_passage(void **state)
+{
+    prepare(LEVEL_NEWEST, false);
+    rig_put(&rig.kv, "d/g", "");
+    assert_true(cache_has_passage(rig.b.cache, dir));
+    struct kv_call change = {.op = setting(FS_SET_UID), .done = on_done};
+    cut(&rig.b, false, true);
+    cache_call(rig.b.cache, &change);
+    sim_sleep(rig.cluster, 50);
+    assert_int_equal(succeed(&rig.kv, named(KV_GETATTR, dir, "")).uid, OWNER);
+    cut(&rig.b, false, false);
+    assert_int_equal(succeed(&rig.b, walking(KV_GETATTR, dir, "")).uid, OWNER);
+    rig_stop(&rig);
+}
+
+/* Mount B has no lease on the directory that holds the name, so it cannot tell which inode goes. */
+static void an_own_removal_in_flight_suspends_the_passage(void **state)
+{
+    prepare(LEVEL_NEWEST, false);
+    const uint64_t sub = rig_warm(&rig.b, dir, "sub");
+    rig_put(&rig.kv, "d/g", "");
+    succeed(&rig.kv, (struct kv_op){.code = KV_SETATTR, .ino = sub, .flags = FS_SET_MTIME});
+    assert_true(cache_has_passage(rig.b.cache, sub));
+    struct kv_call removal = {.op = named(KV_RMDIR, dir, "sub"), .done = on_done};
+    cut(&rig.b, false, true);
+    cache_call(rig.b.cache, &removal);
+    sim_sleep(rig.cluster, 50);
+    assert_int_equal(rig_call(&rig.kv, named(KV_GETATTR, sub, "")), -ENOENT);
+    cut(&rig.b, false, false);
+    for (unsigned i = 0; i < 2; i++) assert_int_equal(rig_call(&rig.b, walking(KV_GETATTR, sub, "")), -ENOENT);
+    rig_stop(&rig);
+}
+
+/* The simulated links keep replies in order, so this test delivers the late one itself. */
+static void a_reply_that_is_older_than_the_lease_protects_no_name(void **state)
+{
+    prepare(LEVEL_NEWEST, false);
+    const uint64_t asked_at = clock_now(sim_clock(rig.cluster->world, rig.a.proc));
+    const struct kv_op lookup = walking(KV_LOOKUP, dir, "sub");
+    const struct kv_reply late = {.attr = succeed(&rig.a, lookup)};
+    succeed(&rig.kv, renaming(dir, "sub", "x"));
+    succeed(&rig.a, named(KV_READDIR, late.attr.ino, ""));
+    sim_sleep(rig.cluster, 50);
+    locally(&rig.a, named(KV_GETATTR, late.attr.ino, ""));
+    cache__paths_learn(rig.a.cache, &lookup, &late, asked_at);
+    assert_int_equal(rig_call(&rig.a, lookup), -ENOENT);
+    rig_stop(&rig);
+}
+
+/* A rollback and an import remove or replace a file with this operation. */
+static void a_displaced_file_loses_its_name(void **state)
+{
+    start_busy();
+    locally(&rig.b, walking(KV_LOOKUP, dir, "f"));
+    struct kv_op displace = named(KV_DISPLACE, dir, "f");
+    displace.off = rig.b.reply.attr.ino;
+    displace.off2 = rig.b.reply.attr.version;
+    succeed(&rig.kv, displace);
+    assert_int_equal(rig_call(&rig.b, walking(KV_LOOKUP, dir, "f")), -ENOENT);
+    rig_stop(&rig);
+}
+
+static void pruning_and_volume_commands_end_a_passage(void **state)
+{
+    for (unsigned prunes = 0; prunes < 2; prunes++) {
+        prepare(LEVEL_NEWEST, false);
+        if (!prunes) succeed(&rig.kv, kv_op_volume_create(dir, slice_str("v"), &(struct fs_volume){0}, 0, 0));
+        rig_put(&rig.kv, "d/v/a", "");
+        sim_sleep(rig.cluster, 2000);
+        const uint64_t ino = rig_warm(&rig.b, dir, "v");
+        rig_put(&rig.kv, "d/v/b", "");
+        assert_true(cache_has_passage(rig.b.cache, ino));
+        succeed(&rig.kv, named(KV_DELETE, 0, "d/v/a"));
+        succeed(&rig.kv, named(KV_DELETE, 0, "d/v/b"));
+        if (!prunes) succeed(&rig.kv, named(KV_VOLUME_DELETE, dir, "v"));
+        assert_int_equal(rig_call(&rig.b, walking(KV_GETATTR, ino, "")), -ENOENT);
+        rig_stop(&rig);
+    }
+}
+
+static void a_frozen_reader_delays_only_changes_of_permissions(void **state)
+{
+    start_busy();
+    rig_pause(&rig.b, true);
+    succeed(&rig.kv, setting(FS_SET_MTIME));
+    assert_in_range(rig.kv.took_ns, 1, 100 * NS_PER_MS);
+    succeed(&rig.a, setting(FS_SET_UID));
+    assert_in_range(rig.a.took_ns, 2 * NS_PER_S, 3 * NS_PER_S);
+    rig_pause(&rig.b, false);
+    assert_int_equal(succeed(&rig.b, walking(KV_GETATTR, dir, "")).uid, OWNER);
+    rig_stop(&rig);
+}
+
+static void a_frozen_writer_delays_no_walk(void **state)
+{
+    start_busy();
+    rig_pause(&rig.a, true);
+    const uint64_t misses = cache_stats(rig.b.cache).misses;
+    for (unsigned second = 0; second < 20; second++) {
+        walk();
+        sim_sleep(rig.cluster, 1000);
+    }
+    assert_int_equal(cache_stats(rig.b.cache).misses, misses);
+    rig_stop(&rig);
+}
+
+static void older_writers_and_older_nodes_stay_synchronous(void **state)
+{
+    for (unsigned old_nodes = 0; old_nodes < 2; old_nodes++) {
+        prepare(old_nodes ? LEVEL_0_10 : LEVEL_NEWEST, !old_nodes);
+        fill(&rig.a);
+        assert_in_range(cache_stats(rig.a.cache).synchronous_changes, old_nodes ? FILES / 2 : FILES, FILES);
+        succeed(&rig.a, setting(FS_SET_UID));
+        assert_int_equal(succeed(&rig.b, walking(KV_GETATTR, dir, "")).uid, OWNER);
+        rig_stop(&rig);
+    }
+}
+
+static void an_unused_passage_is_returned(void **state)
+{
+    struct kv__holder holder;
+    start_busy();
+    assert_true(kv__holder_load(leader_map(&rig), kv_client_session(rig.b.client), &holder));
+    assert_int_equal(kv__lease_get(leader_map(&rig), &holder, dir), KV_LEASE_NAME);
+    sim_sleep(rig.cluster, 12000);
+    assert_int_equal(kv__lease_get(leader_map(&rig), &holder, dir), KV_LEASE_NONE);
+    rig_stop(&rig);
+}
+
+static void a_quiet_directory_is_soon_leased_again(void **state)
+{
+    prepare(LEVEL_NEWEST, false);
+    for (unsigned i = 0; i < 4; i++) fill(&rig.kv);
+    sim_sleep(rig.cluster, 300);
+    assert_true(cache_has_passage(rig.b.cache, dir));
+    for (unsigned calls = 0; cache_has_passage(rig.b.cache, dir); calls++) {
+        assert_true(calls < 60);
+        walk();
+        assert_int_equal(rig_call(&rig.b, walking(KV_LOOKUP, dir, "absent")), -ENOENT);
+    }
+    rig_stop(&rig);
+}
+
+static void a_lent_name_outlasts_other_changes_but_not_its_own(void **state)
+{
+    start_busy();
+    rig.b.borrows_names = true;
+    walk();
+    assert_int_equal(rig.b.name_lent_ns, 0);
+    for (unsigned i = 0; i < 3; i++) fill(&rig.a);
+    assert_true(rig.b.name_lent_ns > 0);
+    succeed(&rig.b, named(KV_UNLINK, dir, "f"));
+    assert_true(loans_are_sound(cache_loans(rig.b.cache), dir));
+    succeed(&rig.kv, renaming(dir, "sub", "x"));
+    assert_false(loans_are_sound(cache_loans(rig.b.cache), dir));
+    assert_true(loans_are_sound(cache_loans(rig.b.cache), FS_ROOT_INO));
+    succeed(&rig.kv, setting(FS_SET_UID));
+    assert_false(loans_are_sound(cache_loans(rig.b.cache), FS_ROOT_INO));
+    rig_stop(&rig);
+}
+
+int main(void)
+{
+    cmocka_set_test_filter(getenv("QFS_ONLY"));
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(neither_mount_waits_and_stat_is_exact),
+        cmocka_unit_test(permissions_follow_the_changes_of_every_client),
+        cmocka_unit_test(names_follow_the_changes_of_every_client),
+        cmocka_unit_test(an_own_change_in_flight_suspends_the_passage),
+        cmocka_unit_test(an_own_removal_in_flight_suspends_the_passage),
+        cmocka_unit_test(a_reply_that_is_older_than_the_lease_protects_no_name),
+        cmocka_unit_test(a_displaced_file_loses_its_name),
+        cmocka_unit_test(pruning_and_volume_commands_end_a_passage),
+        cmocka_unit_test(a_frozen_reader_delays_only_changes_of_permissions),
+        cmocka_unit_test(a_frozen_writer_delays_no_walk),
+        cmocka_unit_test(older_writers_and_older_nodes_stay_synchronous),
+        cmocka_unit_test(an_unused_passage_is_returned),
+        cmocka_unit_test(a_quiet_directory_is_soon_leased_again),
+        cmocka_unit_test(a_lent_name_outlasts_other_changes_but_not_its_own),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
