@@ -128,13 +128,15 @@ static void on_done(struct kv_call *call, const struct kv_reply *reply)
     struct actor *a = t->actor;
     struct event *event = &a->world->events[t->event];
     enum kv_code code = call->op.code;
-    if (a->ending) return;
+    if (a->state == ACTOR_ENDING) return;
     struct cache_stats stats = cache_stats(a->cache);
     t->busy = false;
     event->returned = sim__tick(a->world);
     event->returned_ms = sim_ms(a->world->cluster);
     event->status = reply->status;
-    event->digest = code ? sim__reply_digest(code, reply) : 0;
+    event->walks = cache_is_walk(&call->op);
+    event->digest = code ? (event->walks ? sim__walk_digest : sim__reply_digest)(code, reply) : 0;
+    a->world->sums->passage_hits += event->walks && !reply->index && cache_has_passage(a->cache, reply->attr.ino);
     event->session = call->session;
     event->seq = call->seq;
     event->ctime = reply->attr.ctime;
@@ -171,6 +173,36 @@ static struct event *record(struct thread *t)
     return event;
 }
 
+static void add_cache_stats(const struct actor *a)
+{
+    struct sim_mount_sums *sums = a->world->sums;
+    struct cache_stats stats = cache_stats(a->cache);
+    sums->fetched_pages += stats.fetched_pages;
+    sums->confirmed_pages += stats.confirmed_pages;
+    sums->hits += stats.hits;
+    sums->local_changes += stats.local_changes;
+    sums->recalls += stats.recalls;
+    sums->conflicts += stats.conflicts;
+    sums->reported_losses += stats.losses;
+}
+
+/* As in `mount --upgrade`, a new cache continues the session, and the kernel keeps what it has. */
+static void try_upgrade(struct actor *a)
+{
+    if (!cache_prepare_pause(a->cache, cache_last_change(a->cache)) || !cache_pause(a->cache)) return;
+    for (unsigned i = 0; i < a->world->nthreads; i++)
+        if (a->threads[i].busy) return;
+    add_cache_stats(a);
+    cache_free(a->cache);
+    a->config.lacks_passages = false;
+    a->cache = cache_new(clock_of(a), a->client, &a->config);
+    cache_unpause(a->cache);
+    a->life = ++a->world->lives;
+    a->local_changes = 0;
+    a->state = ACTOR_RUNNING;
+    a->world->sums->upgrades++;
+}
+
 static void on_turn(struct timer *timer)
 {
     struct thread *t = timer->arg;
@@ -182,6 +214,7 @@ static void on_turn(struct timer *timer)
         return;
     }
     if (w->finishing) return;
+    if (a->state == ACTOR_UPGRADING) try_upgrade(a);
     if (w->solo && a != w->actors && !w->solo_injured) {
         clock_arm(clock_of(a), timer, clock_now(clock_of(a)) + prng_below(&w->rng, REST_NS));
         return;
@@ -216,7 +249,7 @@ void sim__actor_start(struct actor *a)
     if (a->config.writeback) config.mount_mode = KV_MOUNT | KV_MOUNT_WRITEBACK;
     if (!sim_alive(c->world, a->proc)) sim_start(c->world, a->proc);
     a->life = ++w->lives;
-    a->ending = false;
+    a->state = ACTOR_RUNNING;
     a->next_write.ino = 0;
     a->local_changes = a->top = a->scanned = 0;
     memset(a->loans, 0, sizeof a->loans);
@@ -242,21 +275,14 @@ void sim__actor_start(struct actor *a)
 void sim__actor_kill(struct actor *a)
 {
     struct sim_mount_sums *sums = a->world->sums;
-    struct cache_stats stats = cache_stats(a->cache);
     struct kv_read_stats reads = kv_client_read_stats(a->client);
     sums->local_bytes += reads.local_bytes;
     sums->follower_bytes += reads.follower_bytes;
     sums->fallbacks += reads.fallbacks;
     sums->staged_bytes += kv_client_stage_stats(a->client).staged_bytes;
     sums->stage_fallbacks += kv_client_stage_stats(a->client).fallbacks;
-    sums->fetched_pages += stats.fetched_pages;
-    sums->confirmed_pages += stats.confirmed_pages;
-    sums->hits += stats.hits;
-    sums->local_changes += stats.local_changes;
-    sums->recalls += stats.recalls;
-    sums->conflicts += stats.conflicts;
-    sums->reported_losses += stats.losses;
-    a->ending = true;
+    add_cache_stats(a);
+    a->state = ACTOR_ENDING;
     sim_kill(a->world->cluster->world, a->proc);
     cache_free(a->cache);
     kv_client_free(a->client);

@@ -13,6 +13,7 @@
 #include "sim/mounts/world.h"
 
 #include <stdlib.h>
+#include <sys/stat.h>
 
 #include "kv/store/entries/entries.h"
 #include "sim/check/check_log.h"
@@ -72,6 +73,16 @@ uint64_t sim__reply_digest(enum kv_code code, const struct kv_reply *reply)
     uint64_t digest = hash64(0, bytes.p, bytes.n);
     buf_free(&bytes);
     return digest;
+}
+
+uint64_t sim__walk_digest(enum kv_code code, const struct kv_reply *reply)
+{
+    struct kv_reply plain = *reply;
+    if (S_ISDIR(reply->attr.mode)) {
+        plain.attr.atime = plain.attr.mtime = plain.attr.ctime = 0;
+        plain.attr.size = plain.attr.version = plain.attr.nlink = 0;
+    }
+    return sim__reply_digest(code, &plain);
 }
 
 static struct slice entry_at(const struct checker *k, uint64_t index)
@@ -448,6 +459,7 @@ static bool is_explained(struct checker *k, const struct event *e)
     }
     sim__run_query(k, &op);
     if (e->listed) shorten_listing(&result->reply, e->listed);
+    if (e->walks) return e->digest == sim__walk_digest(op.code, &result->reply);
     return e->digest == (e->name_only ? result->reply.attr.ino : sim__reply_digest(op.code, &result->reply));
 }
 

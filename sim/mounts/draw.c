@@ -2,6 +2,8 @@
 #include "sim/mounts/world.h"
 
 #include <fcntl.h>
+#include <linux/posix_acl.h>
+#include <linux/posix_acl_xattr.h>
 #include <sys/stat.h>
 
 #include "fs/keys/entry.h"
@@ -152,6 +154,7 @@ static struct kv_op name_op(struct actor *a, bool change)
     if (op.code == KV_RENAME && chance(a, 20)) op.flags = FS_RENAME_EXCHANGE;
     if (op.code == KV_CREATE) op.flags = chance(a, 50) ? KV_EXCLUSIVE : 0;
     if (op.code == KV_MKNOD) op.mode = chance(a, 80) ? S_IFDIR : S_IFLNK;
+    if ((op.code == KV_LOOKUP || op.code == KV_GETATTR) && a->world->nevents % 4) op.flags = CACHE_WALK;
     return op;
 }
 
@@ -208,6 +211,45 @@ static struct kv_op scan_op(struct actor *a)
     return op;
 }
 
+static struct slice some_acl(struct actor *a)
+{
+    static const uint16_t tags[] = {ACL_USER_OBJ, ACL_USER, ACL_GROUP_OBJ, ACL_MASK, ACL_OTHER};
+    struct buf *acl = &a->world->data;
+    buf_clear(acl);
+    put_u32(acl, POSIX_ACL_XATTR_VERSION);
+    for (size_t i = 0; i < sizeof tags / sizeof *tags; i++) {
+        put_u16(acl, tags[i]);
+        put_u16(acl, (uint16_t)below(a, S_IRWXO + 1));
+        put_u32(acl, tags[i] == ACL_USER ? 1 : (uint32_t)ACL_UNDEFINED_ID);
+    }
+    return buf_slice(acl);
+}
+
+/* For the client without a cache, these are also the steps in which a rollback or an import restores a directory. */
+static struct kv_op rights_change(struct actor *a)
+{
+    static const uint32_t fields[] = {FS_SET_MODE, FS_SET_UID, FS_SET_GID, FS_SET_MTIME};
+    struct kv_op op = {.code = KV_SETATTR, .ino = some_of(a, a->dirs)};
+    if (chance(a, 60)) {
+        op.flags = fields[below(a, sizeof fields / sizeof *fields)];
+        op.mode = op.uid = op.gid = (uint32_t)below(a, ACCESSPERMS);
+        return op;
+    }
+    op.code = chance(a, 70) ? KV_SETXATTR : KV_REMOVEXATTR;
+    op.name = slice_str(FS_XATTR_ACL_ACCESS);
+    if (op.code == KV_SETXATTR) op.data = some_acl(a);
+    return op;
+}
+
+/* The kernel sends these three requests for each directory on a path. */
+static struct kv_op walk_op(struct actor *a)
+{
+    const uint64_t dir = some_of(a, a->dirs);
+    if (chance(a, 40)) return (struct kv_op){.code = KV_GETATTR, .ino = dir, .flags = CACHE_WALK};
+    if (chance(a, 30)) return (struct kv_op){.code = KV_GETXATTR, .ino = dir, .name = slice_str(FS_XATTR_ACL_ACCESS)};
+    return (struct kv_op){.code = KV_LOOKUP, .ino = dir, .name = some_name(a), .flags = CACHE_WALK};
+}
+
 struct kv_op sim__draw_op(struct actor *a)
 {
     bool change = chance(a, a->change_percent);
@@ -226,6 +268,8 @@ struct kv_op sim__draw_op(struct actor *a)
     }
     if (a->config.bytes == 0 && a->world->top == TOP_ENTRIES && chance(a, 85)) return entry_op(a);
     if (a->config.bytes == 0 && chance(a, 70)) return key_op(a);
+    if (sim__is_walked(a->world) && chance(a, 85))
+        return !change ? walk_op(a) : chance(a, 8) ? rights_change(a) : name_op(a, true);
     struct kv_op write = a->next_write;
     a->next_write.ino = 0;
     if (write.ino && change) {

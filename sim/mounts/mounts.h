@@ -17,6 +17,10 @@
 #define SIM_WATCHED_SEEDS 400000U
 #define SIM_WATCHED_EVERY 3U
 
+/* From this seed on, the runs that follow such a multiple mostly walk paths, and change the permissions of directories.
+ * Some of their mounts start without passages (cache/paths.h), and mounts are upgraded. */
+#define SIM_WALK_SEEDS 600000U
+
 /* What happened in some runs. */
 struct sim_mount_sums {
     uint64_t calls, hits, kernel_hits, local_changes, recalls, conflicts;
@@ -27,6 +31,7 @@ struct sim_mount_sums {
     uint64_t lost_changes, reported_losses, rescued_files;
     uint64_t late_changes, late_in_new_session;
     uint64_t injured_watchers;
+    uint64_t passage_hits, injured_passers, older_mounts, upgrades;
     uint64_t entry_wakes, expired_sessions;
 };
 

@@ -38,7 +38,7 @@ static void recover(struct sim_event *event)
 /* A fault is most interesting while a mount has uncommitted changes. */
 static struct actor *pick_victim(struct world *w)
 {
-    if (sim__is_watched(w)) return &w->actors[prng_below(&w->rng, w->nactors)];
+    if (sim__is_watched(w) || sim__is_walked(w)) return &w->actors[prng_below(&w->rng, w->nactors)];
     for (struct actor *a = w->actors; a < w->actors + w->nactors; a++)
         if (cache_stats(a->cache).uncommitted_bytes && prng_chance(&w->rng, 50)) return a;
     return prng_chance(&w->rng, 2) ? &w->actors[prng_below(&w->rng, w->nactors)] : NULL;
@@ -48,6 +48,11 @@ static const char *injure(struct world *w, struct actor *a)
 {
     bool must_be_silent = w->solo && prng_chance(&w->rng, 70);
     w->sums->injured_watchers += sim__is_watcher(a) && cache_stats(a->cache).leases;
+    w->sums->injured_passers += cache_has_passage(a->cache, a->top);
+    if (sim__is_walked(w) && a->config.bytes && prng_chance(&w->rng, 25)) {
+        a->state = ACTOR_UPGRADING;
+        return "is upgraded";
+    }
     switch (must_be_silent ? 1 + 2 * prng_below(&w->rng, 2) : prng_below(&w->rng, 5)) {
     case 0:
         sim__actor_kill(a);
@@ -109,6 +114,16 @@ static void on_fault(struct sim_event *event)
     sim_at(world, &a->recovery, sim_now(world) + prng_below(&w->rng, OUTAGE_NS));
 }
 
+/* The others change little, so that the first mount gets exclusive leases beside their passages. */
+static void choose_walker(struct actor *a)
+{
+    struct world *w = a->world;
+    a->config.writeback |= a == w->actors;
+    a->change_percent = a == w->actors ? 50 : a->change_percent / 4;
+    a->config.lacks_passages = a->config.bytes && prng_chance(&w->rng, 20);
+    w->sums->older_mounts += a->config.lacks_passages;
+}
+
 static void add_actor(struct world *w, bool caches)
 {
     struct actor *a = &w->actors[w->nactors];
@@ -123,6 +138,7 @@ static void add_actor(struct world *w, bool caches)
         a->config.writeback = true;
         a->change_percent = 70;
     }
+    if (sim__is_walked(w)) choose_walker(a);
     if (prng_chance(&w->rng, 60))
         sim_share_machine(w->cluster->net, a->proc, (unsigned)prng_below(&w->rng, w->cluster->opt.n));
     sim_drift(w->cluster->world, a->proc, (int32_t)prng_below(&w->rng, DRIFT_PPM) - DRIFT_PPM / 2);
@@ -137,7 +153,7 @@ static void populate(struct world *w)
     w->names = (unsigned)prng_between(&w->rng, w->tiny ? 6 : 2, 8);
     w->known = (unsigned)prng_between(&w->rng, 1, KNOWN_MAX);
     w->rest_percent = (uint32_t)prng_between(&w->rng, 1, 3);
-    w->solo = w->faults && !sim__is_watched(w) && prng_chance(&w->rng, SOLO_PERCENT);
+    w->solo = w->faults && !sim__is_watched(w) && !sim__is_walked(w) && prng_chance(&w->rng, SOLO_PERCENT);
     w->ttl_ms = prng_chance(&w->rng, w->solo ? 60 : 25) ? SHORT_TTL_MS : 60000;
     for (uint64_t n = prng_between(&w->rng, 2, ACTORS_MAX - 1); n > 0; n--) add_actor(w, true);
     if (prng_chance(&w->rng, 70) || w->top == TOP_ENTRIES) add_actor(w, false);

@@ -21,6 +21,7 @@ struct event {
     int32_t status;
     uint64_t digest;
     bool name_only;        /* The kernel answered a LOOKUP, so the digest is only the inode number. */
+    bool walks;            /* The call had CACHE_WALK. */
     uint64_t epoch;        /* of a change that completed locally; otherwise 0 */
     uint64_t losses;       /* how many the cache had reported when the call returned */
     uint64_t session, seq; /* of a synchronous change */
@@ -70,7 +71,7 @@ struct actor {
     uint64_t scanned; /* the directory that it is working through, or 0 */
     unsigned scan_step;
     struct kv_op next_write; /* continues its last write; without data */
-    bool ending;
+    enum { ACTOR_RUNNING, ACTOR_UPGRADING, ACTOR_ENDING } state;
     struct sim_event recovery;
 };
 
@@ -104,6 +105,11 @@ static inline bool sim__is_watched(const struct world *w)
 }
 
 static inline bool sim__is_watcher(const struct actor *a) { return sim__is_watched(a->world) && a != a->world->actors; }
+
+static inline bool sim__is_walked(const struct world *w)
+{
+    return w->cluster->opt.seed >= SIM_WALK_SEEDS && w->cluster->opt.seed % SIM_WATCHED_EVERY == 1;
+}
 
 /* run.c */
 void sim__after_local_change(struct actor *a, enum kv_code code);
@@ -152,6 +158,8 @@ struct kv_op sim__decoded(struct slice bytes);
 uint64_t sim__run_change(struct checker *k, const struct kv_lease_record *change, uint64_t index, const uint8_t *entry);
 void sim__run_query(struct checker *k, const struct kv_op *op);
 uint64_t sim__reply_digest(enum kv_code code, const struct kv_reply *reply);
+/* The same for a call with CACHE_WALK. */
+uint64_t sim__walk_digest(enum kv_code code, const struct kv_reply *reply);
 void sim__check_mounts(struct world *w);
 
 #endif

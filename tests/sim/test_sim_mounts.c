@@ -78,11 +78,24 @@ static void runs_with_compression(void **state)
     assert_true(sim_expanded_blocks() > 0);
 }
 
+static void runs_with_walks(void **state)
+{
+    if (getenv("QFS_SEED")) return;
+    seen = (struct sim_mount_sums){0};
+    for (unsigned i = 0; i < 30; i++) {
+        unsigned long long seed = SIM_WALK_SEEDS + 1 + i * SIM_WATCHED_EVERY;
+        sim_report_begin(seed, NULL, "QFS_SEED=%llu QFS_TRACE=1 %s", seed, program_invocation_name);
+        run_seed(seed);
+    }
+    assert_true(seen.passage_hits && seen.local_changes && seen.injured_passers);
+    assert_true(seen.crashes && seen.pauses && seen.partitions && seen.older_mounts && seen.upgrades);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(random_runs), cmocka_unit_test(earlier_levels),
-                                       cmocka_unit_test(runs_with_entries), cmocka_unit_test(runs_with_watchers),
-                                       cmocka_unit_test(runs_with_compression)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(random_runs),           cmocka_unit_test(earlier_levels),
+                                       cmocka_unit_test(runs_with_entries),     cmocka_unit_test(runs_with_watchers),
+                                       cmocka_unit_test(runs_with_compression), cmocka_unit_test(runs_with_walks)};
     cmocka_set_test_filter(getenv("QFS_ONLY"));
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
