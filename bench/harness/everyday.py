@@ -1,4 +1,4 @@
-"""Everyday shell commands, each as the first pass over its files after a remount."""
+"""Everyday shell commands of an ordinary user, each as the first pass over its files after a remount."""
 import argparse
 import collections
 import contextlib
@@ -12,7 +12,7 @@ from pathlib import Path
 from .measure import PEERS
 from .quorumfs import Quorumfs
 from .report import markdown, number
-from .system import Failure, Settings, System, run
+from .system import AS_USER, USER, Failure, Settings, System, admit_user, run
 from .trees import writing_back
 from .workloads import MODES
 
@@ -69,12 +69,13 @@ def make_files(top: Path, scale: float) -> None:
     make_repository(top / "repo", max(1, round(600 * scale)))
     make_sources(top / "c", max(1, round(10 * scale)))
     (top / "large").write_bytes(os.urandom(round(2**24 * scale)))
+    run("chown", "-R", f"{USER}:{USER}", top)
 
 
 def load(system: System, files: Path) -> None:
     system.mount(system.point)
     with writing_back(system) as point:
-        run("cp", "-r", "--preserve=timestamps", *files.iterdir(), point)
+        run("cp", "-r", "--preserve=timestamps,ownership", *files.iterdir(), point)
         run("sync", point)
 
 
@@ -85,7 +86,7 @@ def measure_row(systems: list[System], command: str, rounds: int) -> dict[str, f
         system.make_cold()
         time.sleep(SETTLE_SECONDS)
         start = time.monotonic()
-        outputs[system.name] = run("env", "-C", system.point, "LC_ALL=C", "sh", "-ec", command)
+        outputs[system.name] = run(*AS_USER, "env", "-C", system.point, "LC_ALL=C", "sh", "-ec", command)
         seconds[system.name].append(time.monotonic() - start)
         if len(set(outputs.values())) > 1:
             raise Failure(f"the systems disagree about '{command}': {outputs}")
@@ -99,6 +100,7 @@ def cell(medians: dict[str, float], name: str) -> str:
 
 def measure(args: argparse.Namespace, root: Path, settings: Settings) -> Iterator[str]:
     settings.keep_caches = True     # Loading the programs from the disk would take longer than most rows.
+    admit_user(root)
     make_files(root / "files", settings.scale)
     lines = [["Milliseconds (speed against MooseFS)", *args.systems]]
     with contextlib.ExitStack() as stack:

@@ -14,6 +14,8 @@ TOP = Path(__file__).resolve().parents[2]
 NODES = (1, 2, 3)
 COMMAND_SECONDS = 900
 START_SECONDS = 60
+USER = 65534    # nobody; the kernel sends more requests for an ordinary user than for root
+AS_USER = ("setpriv", f"--reuid={USER}", f"--regid={USER}", "--clear-groups", "env", "HOME=/nonexistent")
 PORTS = itertools.count(7000)       # The benchmark has its own network namespace, so every port is free.
 
 Process = subprocess.Popen[bytes]
@@ -54,6 +56,21 @@ def run(*command: object, ok: int = 0) -> str:
     if done.returncode != ok:
         raise Failure(f"{' '.join(words)} exited with {done.returncode}: {(done.stdout + done.stderr)[-800:].strip()}")
     return done.stdout
+
+
+def admit_user(root: Path) -> None:
+    """Opens the benchmark's directory, and all that will be created in it, to USER."""
+    os.umask(0o022)
+    root.chmod(0o755)
+    if subprocess.run([*AS_USER, "test", "-x", str(root)]).returncode:
+        raise Failure(f"an ordinary user cannot enter {root.parent}; choose another --data-dir")
+
+
+def become_user() -> None:
+    os.environ["HOME"] = "/nonexistent"
+    os.setgroups([])
+    os.setgid(USER)
+    os.setuid(USER)
 
 
 def load_result(output: str) -> dict[str, float]:

@@ -1,7 +1,7 @@
 """Programs that run side by side, on three hosts and on a laptop that only mounts.
 
 Host 1 has the leader. It loads the inputs and checks the results through a mount of its own, so the inputs start cold.
-Each program is a process whose working directory is that of its row."""
+Each program is a process of an ordinary user, whose working directory is that of its row."""
 import argparse
 import collections
 import concurrent.futures
@@ -12,6 +12,7 @@ import json
 import multiprocessing
 import os
 import random
+import sqlite3
 import statistics
 import sys
 import tempfile
@@ -24,13 +25,13 @@ from .everyday import write
 from .network import Network
 from .quorumfs import TcpQuorumfs
 from .report import markdown, number
-from .system import START_SECONDS, Settings, System, run
+from .system import AS_USER, START_SECONDS, USER, Failure, Settings, System, admit_user, become_user, run
 from .trees import writing_back
-from .watched import SETTLE_SECONDS, Program, make_database, query, running, shell
+from .watched import RECORDS, SETTLE_SECONDS, Program, make_database, query, running, shell
 
 LAPTOP, LAPTOP_BYTES_PER_SECOND, LAPTOP_DELAY_MS = 4, 12_500_000, 5
-STEADY_SECONDS = 2
-UPLOAD_MIB, UPLOAD_LEAD_SECONDS, UPLOAD_PAUSE_SECONDS = 48, 0.7, 0.2
+STEADY_SECONDS, LEAD_SECONDS = 2, 0.7
+UPLOAD_MIB, UPLOAD_PAUSE_SECONDS = 48, 0.2
 PACKAGES, DIRECTORIES, FILES = 10, 100, 500
 LINE = b"x" * 63 + b"\n"
 FORK = multiprocessing.get_context("fork")
@@ -64,6 +65,47 @@ def create(top: Path, index: int) -> None:
     (top / f"out/{index}").write_bytes(LINE)
 
 
+def write_result(top: Path, index: int) -> None:
+    with open(f"{top}/result{os.getpid()}.{index}", "wb", buffering=0) as file:
+        for _ in range(20):
+            file.write(LINE)
+
+
+def read_inputs(top: Path, index: int) -> None:
+    for file in range(10):
+        with open(f"{top}/tree/d0/d{file * DIRECTORIES // FILES}/file{file}", "rb", buffering=0) as text:
+            if not text.read().startswith(b"0"):
+                raise Failure("an input had wrong contents")
+
+
+def deliver(top: Path, index: int) -> None:
+    name = f"{os.getpid()}.{index}"
+    with open(f"tmp/{name}", "xb", buffering=0) as file:
+        file.write(LINE * 60)
+        os.fsync(file.fileno())
+    os.rename(f"tmp/{name}", f"new/{name}")
+
+
+def collect(top: Path, index: int) -> None:
+    for name in os.listdir("new"):
+        os.rename(f"new/{name}", f"cur/{name}")
+        if Path("cur", name).read_bytes() != LINE * 60:
+            raise Failure("a message had wrong contents")
+
+
+def insert(top: Path, stack: contextlib.ExitStack) -> Callable[[], object]:
+    database = stack.enter_context(contextlib.closing(sqlite3.connect("db", START_SECONDS, isolation_level=None)))
+    return lambda: database.execute("insert into t(square) values(-1)")
+
+
+@dataclasses.dataclass
+class Neighbor:
+    """A program that runs beside the measured ones."""
+    host: int
+    work: Program
+    pause: float = 0
+
+
 @dataclasses.dataclass
 class Row:
     label: str
@@ -74,11 +116,14 @@ class Row:
     steps: int = 1          # of each process; with 0, it works for STEADY_SECONDS
     uploads: bool = False   # The work pauses after each step, and ends with the laptop's upload.
     changes: tuple[float, ...] = ()     # Beforehand, another host changes the directory after each of these pauses.
+    pause: float = 0        # between two steps
+    beside: tuple[Neighbor, ...] = ()
 
 
 TREE = 'cp -r "$IN/tree" .'
 NPM = 'npm install --offline --no-audit --no-fund --no-update-notifier --cache "$PWD/cache" "$IN"/*.tgz'
 RSYNC = 'rsync -a "$IN"/tree/d$((RANK * 2))/*/* "$IN"/tree/d$((RANK * 2 + 1))/*/* .'
+COUNT = """python3 -c 'import sqlite3; print(len(list(sqlite3.connect("db").execute("select id from t"))))'"""
 ROWS = {
     "temp": Row("Temporary directories, four processes", (2, 2, 2, 2), numbered(use_temporary), ":", '-z "$(ls)"', 0),
     "rm": Row("`xargs -P4 rm -r`", (2,), shell("ls | xargs -P4 -n5 rm -r"), 'cp -r "$IN"/tree/*/* .', '-z "$(ls)"'),
@@ -94,6 +139,17 @@ ROWS = {
                 TREE, "-d tree"),
     "sqlite": Row("SQLite, three machines that only read", (1, 2, 3), query, 'cp "$IN/db" .', "-s db", 0),
     "rsync": Row("Three rsyncs into one directory", (1, 2, 3), shell(RSYNC), ":", "$(ls | wc -l) = 300"),
+    "busy-parent": Row("Reading ten files below a directory that two machines fill", (2,), numbered(read_inputs), TREE,
+                       "$(ls | wc -l) -gt 2", 0,
+                       beside=tuple(Neighbor(host, numbered(write_result)) for host in (1, 3))),
+    "t-writer": Row("A new file, while another machine reads below its directory", (2,), numbered(write_result), TREE,
+                    "$(find . -name 'result*' -size 1280c | wc -l) = $steps", 0,
+                    beside=(Neighbor(3, numbered(read_inputs), 0.01),)),
+    "maildir": Row("A delivery to a Maildir that three machines use", (2, 3), numbered(deliver), "mkdir tmp new cur",
+                   "$(find new cur -type f -size 3840c | wc -l) = $steps", 0,
+                   beside=(Neighbor(1, numbered(collect), 0.05),)),
+    "sql-writers": Row("SQLite, three machines that insert", (1, 2, 3), insert, 'cp "$IN/db" .',
+                       f"$({COUNT}) = $(({RECORDS} + steps))", 0, pause=0.05),
 }
 
 
@@ -125,7 +181,8 @@ class Trial:
     def __init__(self, system: System, name: str) -> None:
         self.system, self.name, self.row = system, name, ROWS[name]
         self.scale = min(system.settings.scale, 1)
-        self.start, self.uploaded = FORK.Barrier(len(self.row.on) + 1), FORK.Event()
+        self.hosts = [*self.row.on, *(neighbor.host for neighbor in self.row.beside)]
+        self.start, self.uploaded, self.finished = FORK.Barrier(len(self.hosts) + 1), FORK.Event(), FORK.Event()
         Trial.current = self
 
     def top(self, host: int) -> Path:
@@ -134,6 +191,8 @@ class Trial:
     def continues(self, seconds: list[float]) -> bool:
         if self.row.uploads and self.uploaded.wait(UPLOAD_PAUSE_SECONDS):
             return False
+        if self.row.pause:
+            time.sleep(self.row.pause)
         return len(seconds) < self.row.steps if self.row.steps else time.monotonic() < self.end
 
     def time_steps(self, rank: int) -> list[float]:
@@ -143,13 +202,22 @@ class Trial:
         with contextlib.ExitStack() as stack:
             step = self.row.work(Path.cwd(), stack)
             self.start.wait(START_SECONDS)
-            time.sleep(UPLOAD_LEAD_SECONDS * self.scale * self.row.uploads)
+            time.sleep(LEAD_SECONDS * self.scale * bool(self.row.uploads or self.row.beside))
             self.end: float = time.monotonic() + STEADY_SECONDS * self.scale
             while not seconds or self.continues(seconds):
                 start = time.monotonic()
                 step()
                 seconds.append(time.monotonic() - start)
         return seconds
+
+    def run_neighbor(self, neighbor: Neighbor) -> None:
+        os.chdir(self.top(neighbor.host))
+        with contextlib.ExitStack() as stack:
+            step = neighbor.work(Path.cwd(), stack)
+            self.start.wait(START_SECONDS)
+            step()
+            while not self.finished.wait(neighbor.pause):
+                step()
 
     def measure(self) -> tuple[list[float], float]:
         """Returns the seconds of each step, and the speed of the upload."""
@@ -158,13 +226,17 @@ class Trial:
             (self.top(LAPTOP) / "out").stat()
             time.sleep(0.2)
             (self.top(3) / str(index)).mkdir()
-        with concurrent.futures.ProcessPoolExecutor(len(self.row.on), FORK) as pool:
+        with contextlib.ExitStack() as stack:
+            pool = stack.enter_context(concurrent.futures.ProcessPoolExecutor(len(self.hosts), FORK, become_user))
+            stack.callback(self.finished.set)
+            neighbors = pool.map(work_beside, range(len(self.row.beside)))
             results = pool.map(work, range(len(self.row.on)))
             self.start.wait(START_SECONDS)
             speed = upload(self.top(LAPTOP) / "big/file") if self.row.uploads else 0
             self.uploaded.set()
             seconds = list(itertools.chain(*results))
-        run("sync", *map(self.top, self.row.on))
+        list(neighbors)     # raises their errors
+        run("sync", *map(self.top, self.hosts))
         return seconds, speed
 
 
@@ -172,11 +244,16 @@ def work(rank: int) -> list[float]:
     return Trial.current.time_steps(rank)
 
 
+def work_beside(index: int) -> None:
+    Trial.current.run_neighbor(Trial.current.row.beside[index])
+
+
 def on_first_host(system: System, commands: dict[str, str]) -> None:
     with writing_back(system) as point:
         for row, command in commands.items():
             (point / row / "top").mkdir(parents=True, exist_ok=True)
-            run("env", "-C", point / row / "top", "sh", "-ec", command)
+            os.chown(point / row / "top", USER, USER)
+            run(*AS_USER, "env", "-C", point / row / "top", "sh", "-ec", command)
 
 
 def run_rows(system: System, rows: list[str]) -> Iterator[tuple[str, float]]:
@@ -200,6 +277,7 @@ def run_rows(system: System, rows: list[str]) -> Iterator[tuple[str, float]]:
 
 def measure(args: argparse.Namespace, root: Path, settings: Settings) -> Iterator[str]:
     os.environ["IN"] = str(root / "inputs")
+    admit_user(root)
     make_inputs(root / "inputs", settings.scale)
     results = collections.defaultdict(list)
     with contextlib.ExitStack() as stack:

@@ -35,6 +35,6 @@ say "the watched suite checks the result of each row, and its links have their d
 awk -F '|' '/rm -r/ && $3 + 0 >= 8 { found++ } END { exit found != 2 }' <(tr -d , <table) || die "$(cat table)"
 say "the together suite checks its results, and the laptop's link is slow"
 "$TOP/bench/run" together "$WORK/out" --build-dir "$(dirname "$QFS")" --data-dir "$WORK" --scale 0.05 --rounds 1 \
-    --systems writeback --rows temp,save,sqlite >table
+    --systems writeback --rows temp,save,sqlite,maildir >table
 awk -F '|' '/saves a file/ && !saves++ && $3 + 0 >= 10 || /Alone/ && $3 + 0 < 12 { found++ } END { exit found != 2 }' \
     <(tr -d , <table) || die "$(cat table)"
