@@ -40,6 +40,7 @@ struct seen {
 };
 
 struct sim_checks {
+    uint64_t begun; /* see sim_applied_begun() */
     struct sim_cluster *cluster;
     struct seen seen[SIM_SERVERS_MAX];
     uint8_t *leader_of;         /* by term, from first_term: id, 0: none yet */
@@ -100,6 +101,7 @@ uint64_t sim_checks_forked(struct sim_checks *k, struct log *log, const struct k
         *version_of(slot(k, index), e.term) = (struct version){.term = e.term, .hash = hash_of(&e)};
     }
     k->last = min_u64(k->last, kept);
+    k->begun = min_u64(k->begun, kept);
     k->committed = min_u64(k->committed, log_last(log));
     k->first_term = fork->next_term;
     memset(k->leader_of, 0, TERMS_MAX);
@@ -179,6 +181,7 @@ static void on_applying(void *arg, uint64_t index, uint64_t term, struct slice d
     if (!a->data && a->digested)
         sim_fail(c, "server %u applies a command at index %llu, another server had none there", id_of(s), ULL(index));
     s->applied = index;
+    c->checks->begun = max_u64(c->checks->begun, index);
     if (a->data) return;
     struct blob *command = version_of(slot(c->checks, index), term)->command;
     a->data = command && slice_eq(blob_slice(command), data) ? blob_ref(command) : blob_new(data.n);
@@ -408,6 +411,8 @@ void sim_checks_ended(struct sim_checks *k, struct sim_server *s)
 void sim_checks_wiped(struct sim_checks *k, struct sim_server *s) { k->seen[s->at].durable = (struct raft_hard){0}; }
 
 uint64_t sim_applied_last(const struct sim_checks *k) { return k->last; }
+
+uint64_t sim_applied_begun(const struct sim_checks *k) { return max_u64(k->begun, k->last); }
 
 const struct sim_applied *sim_applied_at(const struct sim_checks *k, uint64_t index)
 {

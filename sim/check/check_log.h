@@ -37,6 +37,8 @@ void sim_checks_wiped(struct sim_checks *k, struct sim_server *s);
 
 /* The commands that were applied anywhere, by index from 1 to sim_applied_last(). */
 uint64_t sim_applied_last(const struct sim_checks *k);
+/* This index can be higher, because a server can reply to a change and die before it has finished applying. */
+uint64_t sim_applied_begun(const struct sim_checks *k);
 const struct sim_applied *sim_applied_at(const struct sim_checks *k, uint64_t index);
 /* Would its standing survive a crash now? */
 bool sim_durable_voter(const struct sim_checks *k, unsigned server);

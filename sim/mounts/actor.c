@@ -12,7 +12,7 @@
 
 uint64_t sim__tick(struct world *w)
 {
-    while (w->applied.n / sizeof(uint64_t) <= sim_applied_last(w->cluster->checks)) put_u64(&w->applied, ++w->tick);
+    while (w->applied.n / sizeof(uint64_t) <= sim_applied_begun(w->cluster->checks)) put_u64(&w->applied, ++w->tick);
     return ++w->tick;
 }
 
@@ -132,6 +132,8 @@ static void on_done(struct kv_call *call, const struct kv_reply *reply)
     struct cache_stats stats = cache_stats(a->cache);
     t->busy = false;
     event->returned = sim__tick(a->world);
+    /* The entry of a change must have an earlier tick than its reply. */
+    check(!call->seq || reply->status < 0 || reply->index < a->world->applied.n / sizeof(uint64_t));
     event->returned_ms = sim_ms(a->world->cluster);
     event->status = reply->status;
     event->walks = cache_is_walk(&call->op);
