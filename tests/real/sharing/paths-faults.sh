@@ -8,6 +8,8 @@
 # shellcheck source=tests/real/lib/sharing.sh
 . "$TOP/tests/real/lib/sharing.sh"
 [ -e /proc/self/stack ] || skip "this kernel does not show stacks"
+cd "$WORK" || exit
+chmod 755 .
 old=$("$TOP/tests/real/old/build.sh" 0.10.0)
 mount_twice -o writeback
 mkdir old

@@ -8,6 +8,8 @@
 # shellcheck source=tests/real/lib/sharing.sh
 . "$TOP/tests/real/lib/sharing.sh"
 [ -e /proc/self/stack ] || skip "this kernel does not show stacks"
+cd "$WORK" || exit
+chmod 755 .
 up --nodes 1 --no-mount
 mkdir a b
 for side in a b; do mount_at -o writeback --pidfile $side.pid --log $side.log "$D" $side; done
