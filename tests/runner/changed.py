@@ -22,7 +22,7 @@ COVERAGE = {
     "admin/verify": (r"verify", "sharing"),
     "base": (r"base-", ""),
     "bench": (None, "bench"),
-    "cache": (r"mount-|sim-(cache|kept|writeback|mounts|nearby)", "fs sharing space writeback"),
+    "cache": (r"mount-|sim-(cache|kept|writeback|mounts|nearby|paths)", "fs sharing space writeback"),
     "cli": (r"cli-", "cli"),
     "cli/admin": (None, "consensus copies disks monitor tls"),
     "cli/backup": (None, "backup"),
