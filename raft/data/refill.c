@@ -19,6 +19,7 @@
 #define BUSY_READS    (256u * KIB) /* per second; fewer do not slow the refill down */
 #define YIELD_FACTOR  4u           /* the longest pause after a burst, as a multiple of its duration */
 #define YIELD_WEIGHT  2u           /* the pause lasts as long as fetching this many times the clients' bytes would */
+#define YIELD_CODING  12u          /* the pause after a burst of coding, as a multiple of its duration */
 #define YIELD_MAX_NS  (10 * NS_PER_S)
 #define POLL_NS       (100 * NS_PER_MS)
 #define RECOUNT_NS    (5 * NS_PER_S)
@@ -143,8 +144,14 @@ static uint64_t read_rate(struct node_data *nd)
     return rate;
 }
 
+static bool pass_frees_space(const struct node_data *nd)
+{
+    struct band b;
+    return nd->refill.band.last && data__band_at(nd, nd->refill.band.last, &b) && b.code.k > b.kept_code.k;
+}
+
 /* The pause grows with the clients' writes and reads. A node whose log lags takes the longest, or it would need another
- * snapshot. */
+ * snapshot. Coding occupies all holders at once and is not urgent, so it also yields to clients that move few bytes. */
 static void end_burst(struct node_data *nd)
 {
     struct refill *r = &nd->refill;
@@ -152,6 +159,7 @@ static void end_burst(struct node_data *nd)
     uint64_t elapsed_us = min_u64(now(nd) - r->burst.ended_at, YIELD_MAX_NS) / NS_PER_US;
     uint64_t traffic = log_logged(nd->log) - r->burst.logged + read_rate(nd) * elapsed_us / (NS_PER_S / NS_PER_US);
     uint64_t owed = lags(nd) ? most : min_u64(YIELD_WEIGHT * traffic, most);
+    if (traffic < r->burst.bytes && pass_frees_space(nd) && !log_tight(nd->log)) owed = YIELD_CODING * r->burst.bytes;
     r->burst.running = false;
     r->burst.ended_at = now(nd);
     r->burst.logged = log_logged(nd->log);
@@ -194,12 +202,6 @@ static bool window_allows(struct node_data *nd, uint32_t bytes)
 static bool has_queued(const struct refill *r) { return r->queue_at < r->queue.n; }
 
 static bool is_probing(const struct refill *r) { return r->band.last && r->band.probed; }
-
-static bool pass_frees_space(const struct node_data *nd)
-{
-    struct band b;
-    return nd->refill.band.last && data__band_at(nd, nd->refill.band.last, &b) && b.code.k > b.kept_code.k;
-}
 
 /* Returns how much more may be requested. A move, and a repair that cannot be completed, leave space for new writes.
  * Coding does not, or a full cluster could not begin. */
