@@ -2,7 +2,10 @@
  *
  * The sources are tried from the fastest to the slowest, so a silent member costs no time while the others suffice. If
  * the keepers' code fails, the columns of the band's next and former codes are tried, which the checksums make safe.
- * The part is lost when its own column has been denied, and so many others that fewer than K remain. */
+ * The part is lost when its own column has been denied, and so many others that fewer than K remain.
+ *
+ * A read of most of a range first tries any K columns that are at hand. It thus fetches none twice, and uses this
+ * node's parity in place of a remote column. If they do not suffice, the read is split into its columns. */
 #include <inttypes.h>
 
 #include "raft/data/data_priv.h"
@@ -10,7 +13,8 @@
 /* The ways to get a column, in the order in which they are tried. */
 enum way { WAY_LOCAL_PROMPT, WAY_PROMPT, WAY_HEARD, WAY_LOCAL, WAY_ANY, WAYS };
 
-enum { CODES = 3 }; /* the keepers', the holders' and the former one */
+enum { CODES = 3 };                    /* the keepers', the holders' and the former one */
+enum { ALL_COLUMNS = RAFT_PEERS_MAX }; /* in place of a column; its source is never tried */
 
 struct source {
     struct rebuild *rebuild;
@@ -39,7 +43,7 @@ struct rebuild {
     struct stripe_rows rows;
     unsigned column, needed;
     bool is_uneven; /* Some rows may fare better than others. */
-    struct source sources[RAFT_PEERS_MAX];
+    struct source sources[ALL_COLUMNS + 1];
 };
 
 static void advance(struct rebuild *r);
@@ -100,6 +104,7 @@ static bool some_owner(const struct source *s, bool (*is)(const struct node_data
 static bool is_worth_trying(struct source *s)
 {
     struct rebuild *r = s->rebuild;
+    if (r->column == ALL_COLUMNS && s->way > WAY_PROMPT) return false;
     if (s->way == WAY_PROMPT) return some_owner(s, data__peer_is_prompt);
     if (s->way == WAY_HEARD) return some_owner(s, data__peer_is_heard);
     if (s->way == WAY_ANY) return true;
@@ -146,8 +151,7 @@ static unsigned rank_of(struct source *s)
 static struct source *next_source(struct rebuild *r)
 {
     struct source *best = NULL;
-    for (unsigned i = 0; i < RAFT_PEERS_MAX && !(best && rank_of(best) == 0); i++) {
-        struct source *s = &r->sources[i == 0 ? r->column : i - (i <= r->column)];
+    for (struct source *s = r->sources; s < r->sources + RAFT_PEERS_MAX && !(best && rank_of(best) == 0); s++) {
         if (s->is_pending || s->is_complete) continue;
         while (s->way < WAYS && !is_worth_trying(s)) s->way++;
         if (s->way < WAYS && (!best || rank_of(s) < rank_of(best))) best = s;
@@ -163,6 +167,13 @@ static void add_owners(struct rebuild *r, const struct band_members *set, const 
         band_add(&r->sources[code->columns[i]].owners, set->ids[i]);
 }
 
+static bool wants_all_columns(const struct rebuild *r)
+{
+    const struct node_range part = r->repair->request.range, whole = r->stripe.range;
+    if (!r->repair->request.forwards || r->tried_codes > 1 || part.off + part.n > whole.off + whole.n) return false;
+    return part.n >= whole.n - stripe_column(r->stripe, 0).n / 2;
+}
+
 /* Returns false if the request has to be split first. With copies, the part itself is the only source. */
 static bool begin_code(struct rebuild *r)
 {
@@ -174,9 +185,11 @@ static bool begin_code(struct rebuild *r)
     const struct node_range column = stripe_column(r->stripe, r->column);
     if (part.off + part.n > column.off + column.n) {
         r->repair->split = column.off + column.n - part.off;
-        return false;
+        if (!wants_all_columns(r)) return false;
+        r->column = ALL_COLUMNS;
     }
-    r->rows = r->stripe.k ? stripe_rows_of(r->stripe, part) : (struct stripe_rows){0};
+    const struct node_range span = r->column == ALL_COLUMNS ? stripe_column(r->stripe, 0) : part;
+    r->rows = r->stripe.k ? stripe_rows_of(r->stripe, span) : (struct stripe_rows){0};
     for (unsigned j = 0; j < RAFT_PEERS_MAX; j++) {
         struct source *s = &r->sources[j];
         free(s->bytes);
@@ -194,15 +207,23 @@ static bool begin_code(struct rebuild *r)
 /* Ends the request if the complete sources agree with their checksums. */
 static bool decode(struct rebuild *r)
 {
-    const struct node_range part = r->repair->request.range, cells = stripe_cells(r->stripe, r->column, r->rows);
+    const bool is_whole = r->column == ALL_COLUMNS;
+    const struct node_range part = r->repair->request.range;
+    const struct node_range all = is_whole ? r->stripe.range : stripe_cells(r->stripe, r->column, r->rows);
     const uint8_t *sources[RAFT_PEERS_MAX];
-    struct source *target = target_of(r);
+    uint8_t *bytes = xmalloc(all.n);
+    bool agree = true;
     for (unsigned j = 0; j < RAFT_PEERS_MAX; j++) sources[j] = r->sources[j].is_complete ? r->sources[j].bytes : NULL;
-    target->bytes = xrealloc(target->bytes, cells.n);
-    if (stripe_decode(r->stripe, r->column, r->rows, sources, target->bytes)) {
-        finish(r, 0, slice_of(target->bytes + (part.off - cells.off), part.n));
-        return true;
+    for (unsigned j = 0; j < r->stripe.k && agree; j++) {
+        const struct node_range cells = stripe_cells(r->stripe, j, r->rows);
+        if (is_whole && sources[j])
+            memcpy(bytes + (cells.off - all.off), sources[j], cells.n);
+        else if (is_whole || j == r->column)
+            agree = stripe_decode(r->stripe, j, r->rows, sources, bytes + (cells.off - all.off));
     }
+    if (agree) finish(r, 0, slice_of(bytes + (part.off - all.off), part.n));
+    free(bytes);
+    if (agree) return true;
     if (r->needed++ == r->stripe.k && r->rows.end - r->rows.first == 1)
         trace_warn(r->data->trace, "entry %" PRIu64 ", bytes %u+%u: the rebuilt data does not match its checksum",
                    part.index, part.off, part.n);
@@ -242,6 +263,7 @@ static void note_silent(struct rebuild *r)
 /* Returns false if no other code is left, or if the request is to be split. */
 static bool next_code(struct rebuild *r)
 {
+    if (r->column == ALL_COLUMNS) return false;
     note_silent(r);
     if (r->repair->obsolete || (r->repair->split = split_of(r))) return false;
     while (r->tried_codes < CODES && memchr(r->codes, r->codes[r->tried_codes], r->tried_codes)) r->tried_codes++;

@@ -148,11 +148,31 @@ static void any_three_of_five_suffice(uint64_t seed)
         assert_int_equal(log_stored_bytes(log_of(id), range_of("v3").index, &live), column_of("v3", 3, id - 1).n);
         assert_true(disk_has(id, "v3", 3, id - 1));
     }
-    read_values('v');
-    assert_int_equal(server(1)->node->data->reads.forwarded, VALUES * (VALUE_BYTES - column_of("v0", 3, 0).n));
     for (unsigned a = 2; a <= 5; a++)
         for (unsigned b = a + 1; b <= 5; b++) read_without(a, b);
     assert_int_equal(status_of(1).repairs, 0);
+    finish();
+}
+
+static uint64_t fetches_of_reads(void)
+{
+    const uint64_t before = server(1)->node->data->fetcher.last_id;
+    read_values('v');
+    return server(1)->node->data->fetcher.last_id - before;
+}
+
+static void a_read_fetches_two_of_three_columns(uint64_t seed)
+{
+    start(seed, "a read fetches two of three columns", 5);
+    uint64_t band = new_band('v', "12");
+    code_and_settle(band, 3, "12345");
+    assert_true(disk_has(1, "v3", 3, 3));
+    assert_int_equal(fetches_of_reads(), 2 * VALUES);
+    stop(3);
+    stop(4);
+    sim_sleep(cluster, 5000);
+    assert_int_equal(fetches_of_reads(), 2 * VALUES);
+    sim_start_all(cluster);
     finish();
 }
 
@@ -464,6 +484,7 @@ static void test_random_codes(void **state)
 #define SCENARIOS(X)                                                                                                   \
     X(rows_keep_their_columns)                                                                                         \
     X(any_three_of_five_suffice)                                                                                       \
+    X(a_read_fetches_two_of_three_columns)                                                                             \
     X(code_changes_directly)                                                                                           \
     X(reads_wait_for_a_second_column)                                                                                  \
     X(frozen_holder_costs_one_timeout)                                                                                 \
