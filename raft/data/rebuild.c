@@ -65,12 +65,21 @@ static struct source *target_of(struct rebuild *r) { return &r->sources[r->colum
 
 /* ---- one source ---- */
 
+/* Only a client's read starts a repair. A repair or an encoding would find the same damage and start another one. */
+static void report_damage(struct source *s)
+{
+    struct rebuild *r = s->rebuild;
+    if (r->repair->request.cause != REPAIR_READ || !list_empty(&r->data->coding->encodings)) return;
+    if (!data__share_excludes(r->data, s->range)) data_damaged(r->data, s->range);
+}
+
 static void source_read(struct log_read *read, int err)
 {
     struct source *s = read->arg;
     s->is_pending = false;
     s->is_complete = !err;
     s->rebuild->is_uneven |= err == QE_CORRUPT && read->run < read->n;
+    if (err == QE_CORRUPT || (!err && read->damaged)) report_damage(s);
     advance(s->rebuild);
 }
 

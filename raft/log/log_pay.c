@@ -442,11 +442,18 @@ uint64_t log_uncovered(const struct log *log) { return log->pay.uncovered; }
 
 /* ---- bytes that a peer gave ---- */
 
+/* Stored parity counts as live, so nothing would free it if its entry died while it was being written. */
+static bool is_dead_parity(const struct log *log, const struct pay_item *it)
+{
+    return log_is_parity(it->off) && it->index < log->first && log->gc.ready && !log->gc.retains &&
+           raft__place_live_of(&log->places, it->index) == 0;
+}
+
 static void store_done(struct log *log, struct pay_item *it, int err)
 {
     struct log_store *s = it->arg;
     bool ours = it->index <= raft__trusted(log);    /* else it belongs to a snapshot, which may have been given up meanwhile */
-    if (!err && (ours || raft__installing(log)))
+    if (!err && (ours || raft__installing(log)) && !is_dead_parity(log, it))
         raft__place_put(log, ours ? &log->places : &log->staged, it->index, it->v, it->n, SEG_NONE);
     raft__pay_free(log, it);
     raft__gc_wake(log);     /* The segment of the replaced bytes may be free now. */

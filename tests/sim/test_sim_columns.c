@@ -291,7 +291,37 @@ static void transaction_rebuilds_what_it_deletes(uint64_t seed)
     finish();
 }
 
+/* The planted bytes stand for an encoding whose write ends after the deletion. */
+static void parity_of_deleted_data_is_not_kept(uint64_t seed)
+{
+    uint64_t live;
+    start(seed, "parity of deleted data is not kept", 3);
+    code_and_settle(new_band('v', "23"), 2, "123");
+    const struct node_range parity = column_of("v3", 2, 2);
+    delete_key("v3");
+    AWAIT(!has(3, parity));
+    plant(3, parity);
+    sim_sleep(cluster, 30000);
+    assert_int_equal(log_stored_bytes(log_of(3), parity.index, &live), 0);
+    finish();
+}
+
 /* ---- damage ---- */
+
+static void read_repairs_the_column_that_it_finds_damaged(uint64_t seed)
+{
+    start(seed, "a read repairs the column that it finds damaged", 5);
+    code_and_settle(new_band('v', "14"), 2, "1234");
+    sim_sleep(cluster, 5000);
+    stop(2);
+    damage(1, column_of("v3", 2, 2), 15000);
+    assert_false(disk_has(1, "v3", 2, 2));
+    expect(get("v3"), 0);
+    sim_sleep(cluster, 5000);
+    assert_true(disk_has(1, "v3", 2, 2));
+    restart(2);
+    finish();
+}
 
 static void emptied_holders_get_their_columns_back(uint64_t seed)
 {
@@ -361,6 +391,7 @@ static void unconfirmed_parity_is_computed_again(uint64_t seed)
     uint64_t band = new_band('v', "23");
     plant(3, column_of("v3", 2, 2));
     code_and_settle(band, 2, "123");
+    read_without(3, 3); /* The restart must not bring the replaced bytes back. */
     read_without(2, 2);
     finish();
 }
@@ -491,6 +522,8 @@ static void test_random_codes(void **state)
     X(parity_of_entries_in_the_log_is_durable)                                                                         \
     X(deleting_frees_the_columns)                                                                                      \
     X(transaction_rebuilds_what_it_deletes)                                                                            \
+    X(parity_of_deleted_data_is_not_kept)                                                                              \
+    X(read_repairs_the_column_that_it_finds_damaged)                                                                   \
     X(emptied_holders_get_their_columns_back)                                                                          \
     X(damage_in_different_rows_loses_nothing)                                                                          \
     X(a_bad_page_without_redundancy_costs_its_rows)                                                                    \
