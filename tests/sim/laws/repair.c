@@ -68,13 +68,22 @@ static unsigned possible_in_code(struct laws *w, const struct laws_file *f)
     return healthy == storage && !laws_band_of(w, f).excused.n ? healthy : band_equivalent(f->k, healthy);
 }
 
+/* A short extent may survive within one column, while the other bytes that its parity needs are gone. */
+static bool has_source(struct laws *w, struct laws_file *f)
+{
+    laws_shares columns[SIM_SERVERS_MAX] = {0};
+    if (!f->k || f->range.n == f->stripe.n) return laws_intact_copies(w, f);
+    laws_each_machine(m, w) columns[m->server->at] = laws_serves(m) ? laws_copy_on(f, m)->intact & ~LAWS_WHOLE : 0;
+    return laws_equivalent(columns);
+}
+
 /* Returns a file that has an intact copy, but fewer copies than `wanted` and than its code allows. */
 static struct laws_file *find_short(struct laws *w, unsigned wanted)
 {
     laws_each_file(f, w)
     {
         const unsigned copies = laws_excused_copies(w, f);
-        if (copies < wanted && laws_intact_copies(w, f) && copies < possible_in_code(w, f)) return f;
+        if (copies < wanted && has_source(w, f) && copies < possible_in_code(w, f)) return f;
     }
     return NULL;
 }
@@ -120,7 +129,7 @@ static bool names_cause(struct laws *w, const struct problems *list, const struc
 static bool is_explained(struct laws *w, const struct problems *list, struct laws_file *f)
 {
     unsigned copies = laws_excused_copies(w, f), unexplained = 0;
-    if (copies >= laws_recent_target(w) || !laws_intact_copies(w, f)) return true;
+    if (copies >= laws_recent_target(w) || !has_source(w, f)) return true;
     laws_each_machine(m, w)
     {
         if (!m->member || m->server->witness || laws_now(w) < laws_copy_on(f, m)->excused_until) continue;
