@@ -548,7 +548,9 @@ static bool narrow(struct plan *p, struct recoding *r, const struct plan_band *b
     const plan_set sound = sound_holders(p, b), leaving = (b->holders | b->keepers) & ~sound;
     if (options.stuck) {
         if (!plan_is_too_wide(p, b) || p->budget.eligible & ~b->holders) return false;
-        if (!r->running) note_stuck(p, b, leaving, options.stuck);
+        /* No wait brings lost data back, so it is an obstacle only to the members that hold the rest of its band. */
+        const bool is_lost = b->excused || is_partly_lost(p, b);
+        if (!r->running && (leaving || !is_lost)) note_stuck(p, b, leaving, options.stuck);
         return !b->departed;
     }
     p->advancing |= leaving;

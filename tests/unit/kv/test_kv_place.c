@@ -942,6 +942,12 @@ static void a_band_with_lost_data_keeps_its_code(void **state)
     in.settings.parity.on = false;
     come_to_rest();
     assert_true(bytes_with(2, 3) == plan_live(&bands[0]) && plan.recoding_stuck == KV_STUCK_SOURCE);
+    in.settings.copies = 3;
+    come_to_rest();
+    assert_int_equal(status.stuck, KV_STUCK_NOT); /* That would prevent the removal of any member. */
+    drain(0);
+    come_to_rest();
+    assert_int_equal(status.members[0].stuck, KV_STUCK_SOURCE);
 }
 
 static void merges_small_bands_whose_columns_differ(void **state)
