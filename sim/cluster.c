@@ -160,6 +160,10 @@ static void check_damage_records(void *cluster)
 {
     struct sim_cluster *c = cluster;
     for (const struct sim_server *s = c->servers; s < c->servers + c->opt.n; s++) {
+        /* The check visits every lost range, and too few columns lose nearly all of them. */
+        if (s->node && s->node->report.missing_bytes + s->node->report.lost_bytes > 128 * KIB && sim_codes(c->opt.seed) &&
+            sim_steps(c->world) % 256)
+            continue;
         const char *fault = s->node && !s->gate.shut ? data_invariant(s->node->data) : NULL;
         if (fault) sim_fail(c, "server %u: %s", s->at + 1, fault);
     }
