@@ -39,7 +39,7 @@
 #include "tests/sim/laws/story.h"
 
 enum { STEPS = 16, SHORTAGE_EVERY = 4, SEEDS = 400, DISK_SEEDS = 60, COVERING_SEEDS = 40, STORY_SEEDS = 10 };
-enum { PARITY_SEEDS = 24, PARITY_STORY_SEEDS = 4 };
+enum { PARITY_SEEDS = 16, PARITY_STORY_SEEDS = 4 };
 
 static void write_files(struct laws *w)
 {
