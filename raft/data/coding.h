@@ -13,6 +13,10 @@
 struct data_coding {
     struct list rebuilds, encodings;
     struct repair_queue *sources;
+    /* The live ranges of the entry that share.c has searched last, as of the entry `applied`. Each of a thousand small
+     * files in one entry would otherwise walk the rows of all. */
+    struct ranges live;
+    uint64_t index, applied;
 };
 
 /* Both have the form of repair_host.fetch. The first takes the file data of any entry, and the second takes parity. */

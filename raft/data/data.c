@@ -18,7 +18,7 @@ static void ignore_result(void *nd, const struct repair_result *result) {}
 
 static struct data_coding *coding_new(struct node_data *nd)
 {
-    struct data_coding *coding = xmalloc(sizeof *coding);
+    struct data_coding *coding = xcalloc(1, sizeof *coding);
     list_init(&coding->rebuilds);
     list_init(&coding->encodings);
     coding->sources = repair_new(nd->log, nd->clock, (struct repair_host){nd, data__rebuild, ignore_result});
@@ -31,6 +31,7 @@ static void coding_free(struct data_coding *coding)
     data__rebuilds_free(coding);
     data__encodings_free(coding);
     repair_free(coding->sources);
+    free(coding->live.v);
     free(coding);
 }
 

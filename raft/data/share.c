@@ -62,19 +62,40 @@ static void find_overlap(void *ctx, uint32_t off, uint32_t len)
         s->found = (struct node_range){s->wanted.index, off, len};
 }
 
+static void remember(void *live, uint32_t off, uint32_t len) { data_ranges_push(live, 0, off, len); }
+
+/* Emits the live ranges to which some of this data or parity belongs. */
+static void stripes_of(const struct node_data *nd, struct node_range part,
+                       void (*emit)(void *ctx, uint32_t off, uint32_t len), void *ctx)
+{
+    struct data_coding *c = nd->coding;
+    if (c->index != part.index || c->applied != data__view(nd).applied) {
+        c->index = part.index;
+        c->applied = data__view(nd).applied;
+        c->live.n = 0;
+        nd->sm->live_ranges(nd->sm->arg, part.index, remember, &c->live);
+    }
+    part.off -= log_plane_of(part.off);
+    for (size_t i = 0; i < c->live.n && c->live.v[i].off < part.off + part.n; i++)
+        if (part.off < c->live.v[i].off + c->live.v[i].n) emit(ctx, c->live.v[i].off, c->live.v[i].n);
+}
+
 bool data__share_excludes(const struct node_data *nd, struct node_range range)
 {
     struct data_share share = {.data = nd};
+    struct columns c = {.share = &share, .index = range.index};
     struct search search = {.wanted = range};
     if (!data__band_at(nd, range.index, &share.band) || !share.band.striped) return log_is_parity(range.off);
-    if (band_involves(&share.band, nd->cfg->id)) data__share(&share, range.index, find_overlap, &search);
+    stripes_of(nd, range, add_columns, &c);
+    data_ranges_emit(&c.found, find_overlap, &search);
+    free(c.found.v);
     return !search.found.n;
 }
 
 bool data__stripe_at(const struct node_data *nd, uint64_t index, uint32_t off, struct node_range *out)
 {
     struct search search = {.wanted = {index, off - log_plane_of(off), 1}};
-    nd->sm->live_ranges(nd->sm->arg, index, find_overlap, &search);
+    stripes_of(nd, search.wanted, find_overlap, &search);
     if (!search.found.n) data_live_ranges(nd, index, find_overlap, &search);
     *out = search.found;
     return out->n;

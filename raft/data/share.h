@@ -22,7 +22,7 @@ uint32_t data__share_list(const struct node_data *nd, struct log_position *at, u
                           struct log_range out[LOG_VERIFY_RANGES]);
 /* Returns whether the range is parity or lies in a striped band, and no byte of it is this node's to store. */
 bool data__share_excludes(const struct node_data *nd, struct node_range range);
-/* Finds the live or lingering range to which this byte of data or parity belongs. */
+/* Finds the live or lingering range to which this byte of a striped band belongs. */
 bool data__stripe_at(const struct node_data *nd, uint64_t index, uint32_t off, struct node_range *out);
 
 #endif
