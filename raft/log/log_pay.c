@@ -449,10 +449,22 @@ static bool is_dead_parity(const struct log *log, const struct pay_item *it)
            raft__place_live_of(&log->places, it->index) == 0;
 }
 
+/* Unlike file data, parity may be replaced by other bytes. Compaction must not put its copy of the old ones back. */
+static bool replaces_moving_parity(const struct log *log, const struct pay_item *it)
+{
+    struct place_at at;
+    if (!log_is_parity(it->off)) return false;
+    raft__place_seek(&log->places, it->index, log_plane_of(it->off), &at);
+    for (const struct piece *p; (p = raft__place_get(&log->places, &at)) && p->index == it->index; raft__place_next(&log->places, &at))
+        if (p->seg == log->gc.victim && p->off < it->off + it->data->n && it->off < p->off + p->len) return true;
+    return false;
+}
+
 static void store_done(struct log *log, struct pay_item *it, int err)
 {
     struct log_store *s = it->arg;
     bool ours = it->index <= raft__trusted(log);    /* else it belongs to a snapshot, which may have been given up meanwhile */
+    if (!err && log->gc.victim != SEG_NONE && replaces_moving_parity(log, it)) log->gc.bad = true;
     if (!err && (ours || raft__installing(log)) && !is_dead_parity(log, it))
         raft__place_put(log, ours ? &log->places : &log->staged, it->index, it->v, it->n, SEG_NONE);
     raft__pay_free(log, it);

@@ -396,6 +396,33 @@ static void unconfirmed_parity_is_computed_again(uint64_t seed)
     finish();
 }
 
+static bool is_being_copied(void *range)
+{
+    const struct node_range *r = range;
+    return log_of(3)->gc.reading && raft__place_find(&log_of(3)->places, r->index, r->off)->seg == log_of(3)->gc.victim;
+}
+
+static void compaction_does_not_restore_replaced_parity(uint64_t seed)
+{
+    start(seed, "compaction does not restore replaced parity", 3);
+    put_pair();
+    code_and_settle(new_band('v', "23"), 2, "123");
+    struct node_range parity = column_of("a", 2, 2);
+    AWAIT(log_idle(log_of(3)) && !log_reclaiming(log_of(3)));
+    log_of(3)->gc.retry_at = sim_now(cluster->world) + 3600 * NS_PER_S;
+    for (char key[] = "v0"; key[1] <= '9'; key[1]++) delete_key(key);
+    log_of(3)->gc.retry_at = 0;
+    log_make_room(log_of(3));
+    assert_true(sim_wait(cluster, is_being_copied, &parity, PATIENCE_MS));
+    parity.n /= 2; /* The rest keeps the entry in the segment. */
+    plant(3, parity);
+    sim_sleep(cluster, 1000);
+    uint8_t bytes[4];
+    AWAIT(log_try_read(log_of(3), parity.index, parity.off, sizeof bytes, bytes) == 0);
+    assert_memory_equal(bytes, "\x5a\x5a\x5a\x5a", sizeof bytes);
+    sim_cluster_free(cluster);
+}
+
 /* ---- changing the code ---- */
 
 static void keeper_reads_its_column_before_the_copies_go(uint64_t seed)
@@ -529,6 +556,7 @@ static void test_random_codes(void **state)
     X(a_bad_page_without_redundancy_costs_its_rows)                                                                    \
     X(wrong_parity_gives_no_wrong_byte)                                                                                \
     X(unconfirmed_parity_is_computed_again)                                                                            \
+    X(compaction_does_not_restore_replaced_parity)                                                                     \
     X(keeper_reads_its_column_before_the_copies_go)                                                                    \
     X(unsettled_code_keeps_the_copies)                                                                                 \
     X(keeper_retracts_only_its_old_share)                                                                              \
