@@ -8,6 +8,7 @@ import signal
 import time
 
 import outage
+from harness import thread_states
 
 MIB = 1 << 20
 
@@ -20,9 +21,19 @@ class PageCache(outage.Blocking):
         os.fsync(writer)
         return writer, self.open(self.b / "f", os.O_RDONLY)
 
+    def stats(self) -> dict[str, int]:
+        return dict(json.loads(os.getxattr(self.b, "system.quorumfs.stats")))
+
     def fetched(self) -> int:
-        stats = json.loads(os.getxattr(self.b, "system.quorumfs.stats"))
+        stats = self.stats()
         return sum(stats[f"read_{source}_bytes"] for source in ("local", "follower", "leader"))
+
+    def is_leased(self, fd: int) -> bool:
+        """Without a lease, a reader would wait for the file's attributes instead of its pages."""
+        time.sleep(0.2)     # The kernel's own attributes expire.
+        before = self.stats()["cache_misses"]
+        os.pread(fd, 1, 0)
+        return self.stats()["cache_misses"] == before
 
     def test_a_growing_file_is_fetched_once(self) -> None:
         writer, reader = self.create()
@@ -30,7 +41,7 @@ class PageCache(outage.Blocking):
         for _ in range(48):
             self.assertEqual(os.read(reader, MIB // 8), b"x" * (MIB // 8))
             os.write(writer, b"line\n")
-        self.assertLess(self.fetched() - before, 12 * MIB)
+        self.assertLess(self.fetched() - before, 9 * MIB)
 
     def test_ctrl_c_ends_a_read_but_no_page_fault(self) -> None:
         _, reader = self.create()
@@ -41,9 +52,10 @@ class PageCache(outage.Blocking):
             self.assertEqual(outage.LIBC.pread(reader, ctypes.create_string_buffer(1), 1, ctypes.c_long(6 * MIB)), -1)
             self.assertEqual(ctypes.get_errno(), errno.EINTR)
 
-        os.read(reader, 1)
+        self.wait_until(lambda: self.is_leased(reader))
         with outage.outage():
             interrupted = self.blocked(read, signal.SIGINT)
+            self.wait_until(lambda: thread_states(interrupted.pid) == ["D"])
             waiters = [self.blocked(lambda: self.assertEqual(os.pread(reader, 1, 7 * MIB), b"x")),
                        self.blocked(lambda: self.assertEqual(mapping[3 * MIB], ord("x")), signal.SIGINT)]
             for process in interrupted, waiters[1]:
