@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "kv/proto/kept.h"
 #include "tests/sim/lock_rig.h"
 
 enum { A, B, C };
@@ -135,6 +136,30 @@ static void test_a_restart_keeps_a_delegation_until_its_pages_are_written(void *
     finish_reclaim(&rig.mounts[A]);
     assert_int_equal(status_within(reader, SETTLE_MS), 0);
     assert_int_equal(rig.mounts[A].sessions_lost, 0);
+}
+
+static void store_reply(struct kv_call *call, const struct kv_reply *reply) { *(struct kv_reply *)call->arg = *reply; }
+
+static struct kv_reply execute(unsigned mount, struct kv_op op)
+{
+    struct kv_reply reply = {.status = RIG_PENDING};
+    struct kv_call call = {.op = op, .done = store_reply, .arg = &reply};
+    kv_call(rig.mounts[mount].client, &call);
+    sleep_ms(SETTLE_MS);
+    assert_int_equal(reply.status, 0);
+    return reply;
+}
+
+static void test_a_restart_ends_only_the_marks_of_the_crashed_process(void **state)
+{
+    const uint64_t ino = execute(A, (struct kv_op){.code = KV_PUT, .name = slice_str("file")}).attr.ino;
+    const struct kv_op mark = {.code = KV_KEPT_MARK, .ino = ino};
+    execute(A, mark);
+    rig.mounts[A].has_dirty_pages = true;
+    rig_restart(&rig, A);
+    assert_false(execute(A, mark).off & KV_KEPT_HELD);
+    finish_reclaim(&rig.mounts[A]);
+    assert_true(execute(A, mark).off & KV_KEPT_HELD);
 }
 
 /* Both processes give their first request the same id. */
@@ -913,6 +938,7 @@ int main(void)
         SCENARIO(test_an_upgrade_keeps_holders_and_waiters),
         SCENARIO(test_a_restart_keeps_locks_and_drops_waiters),
         SCENARIO(test_a_restart_keeps_a_delegation_until_its_pages_are_written),
+        SCENARIO(test_a_restart_ends_only_the_marks_of_the_crashed_process),
         SCENARIO(test_a_grant_to_the_crashed_process_is_not_taken),
         SCENARIO(test_a_restart_after_an_upgrade_keeps_locks),
         SCENARIO(test_a_release_in_flight_is_not_reclaimed),
