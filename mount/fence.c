@@ -139,7 +139,8 @@ bool mount__fence_send(struct request *r)
 bool mount__fence_reply(struct request *r, const struct kv_reply *reply)
 {
     bool lost_page = r->fi.writepage && reply->status == QE_SESSION;
-    if (r->call.op.code != KV_READ && !lost_page) return r->fenced && reply->status == -EINTR && fail(r);
+    bool reads = r->call.op.code == KV_READ || (r->needs_size && mount__reads_use_pages(r->m));
+    if (!reads && !lost_page) return r->fenced && reply->status == -EINTR && fail(r);
     if (r->fenced) return fail(r);
     if ((reply->status < 0 && !lost_page) || !kv_locks_in_doubt(r->m->locks.client)) return false;
     mount__park(r, &r->m->locks.reads);

@@ -9,6 +9,7 @@
 #include "mount/caller/proc.h"
 
 enum { CALL_GETXATTRAT = 464, CALL_LISTXATTRAT = 465 }; /* Linux 6.13 */
+enum { SLEEP_POLLS = 100, SLEEP_POLL_US = 500 };
 
 static bool is_forbidden; /* It holds for the whole process. */
 
@@ -27,6 +28,13 @@ int system_call__read(pid_t thread, struct system_call *out)
     uint64_t stack = strtoull(next, &next, 0);
     out->address = strtoull(next, &next, 0);
     return stack && stack <= UINT32_MAX ? -EPERM : 0; /* A 32-bit program has other numbers. */
+}
+
+int system_call__await(pid_t thread, struct system_call *out)
+{
+    int err, polls = 0;
+    while ((err = system_call__read(thread, out)) == -EAGAIN && polls++ < SLEEP_POLLS) usleep(SLEEP_POLL_US);
+    return err;
 }
 
 /* df(1) opens its arguments for reading, but without the O_DIRECTORY of opendir(3). */
@@ -63,7 +71,8 @@ bool system_call__reads(const struct system_call *call)
 {
     uint64_t n = call->number;
     return n == SYS_read || n == SYS_pread64 || n == SYS_readv || n == SYS_preadv || n == SYS_preadv2 ||
-           n == SYS_sendfile || n == SYS_splice;
+           n == SYS_sendfile || n == SYS_splice || n == SYS_copy_file_range || n == SYS_io_submit ||
+           n == SYS_io_uring_enter;
 }
 
 bool system_call__examines(const struct system_call *call)

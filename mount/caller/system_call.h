@@ -13,6 +13,8 @@ struct system_call {
 
 /* Returns 0, -EAGAIN until the thread has gone to sleep, or -EPERM if it cannot be inspected. */
 int system_call__read(pid_t thread, struct system_call *out);
+/* The same, but it blocks for up to 50 ms until the thread sleeps. */
+int system_call__await(pid_t thread, struct system_call *out);
 /* Whether this process has been found unable to inspect any caller. */
 bool system_call__is_hidden(void);
 /* Returns whether programs use this call to examine a file. The kernel repeats each such call once after ESTALE. */
@@ -20,7 +22,7 @@ bool system_call__examines(const struct system_call *call);
 /* These recognize the families of stat(2) and getxattr(2). */
 bool system_call__returns_attributes(const struct system_call *call);
 bool system_call__returns_xattr(const struct system_call *call);
-/* Returns whether it is of the family of read(2), or sendfile(2) or splice(2). */
+/* Returns whether programs use this call to read the data of a file. */
 bool system_call__reads(const struct system_call *call);
 /* Returns whether it is an open(2) with O_PATH, which asks nothing about the file that it finds. */
 bool system_call__opens_path(const struct system_call *call);

@@ -5,6 +5,7 @@
 #include "cache/readahead.h"
 #include "mount/caller/interrupt.h"
 #include "mount/caller/loader.h"
+#include "mount/caller/system_call.h"
 #include "mount/kernel/caching.h"
 #include "mount/kernel/mapped.h"
 #include "mount/kernel/mappings.h"
@@ -57,11 +58,22 @@ static void refresh_then_read(struct request *r, const struct kv_reply *reply)
     mount__order_after_check(r, refresh_pages);
 }
 
+/* EIO for a page fault would kill a program that runs from the mount. A read(2) through the pages is refused in its
+ * GETATTR, but one that was already in progress differs from a page fault only by its caller's system call. */
+static bool passes_fence(fuse_req_t req, uint64_t ino, const struct fuse_file_info *fi)
+{
+    const struct mount *m = fuse_req_userdata(req);
+    struct system_call call;
+    if (is_direct(fi) || mount__mappings_are_lost(m, ino)) return false;
+    if (!mount__reads_use_pages(m)) return true;
+    if (system_call__await(fuse_req_ctx(req)->pid, &call) != 0) return m->kernel.direct_mmap;
+    return !system_call__reads(&call);
+}
+
 void mount__op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi)
 {
     const struct mount *m = fuse_req_userdata(req);
-    /* EIO would kill a program that runs from the mount. A read(2) through the pages is fenced in its GETATTR. */
-    if ((is_direct(fi) || mount__mappings_are_lost(m, ino)) && mount__fence_handle(req, fi)) return;
+    if (mount__slot_of(req, fi)->fenced && !passes_fence(req, ino, fi) && mount__fence_handle(req, fi)) return;
     struct request *r = mount__begin(req, KV_READ, ino, refresh_then_read);
     if (!r) return;
     r->fi.fh = fi->fh;
