@@ -110,16 +110,15 @@ Unmount with *umount*(8), or as an ordinary user with *fusermount3 -u*. During a
 	knew, also after a boot. To test whether a mount works, list it with *ls*(1) instead. A mount that has never reached
 	its cluster shows a directory of root with mode 710, and returns EAGAIN for the free space and extended attributes.
 
-	Programs that change or copy attributes, such as *chmod*, *chown*, *setfacl*, *cp*, *rsync* and *tar*, wait for the
-	real ones. If any other program has received permissions that prove to be out of date, it gets ECANCELED when it
-	changes or lists the directory, unless it is a shell. So does the next change of the directory's attributes in the
-	same session, and the first attempt to set the old mode, owner or group on the directory from another session, or on
-	another file from that session. Repeat the command. The mount cannot stop a copy to another filesystem.
+	Every program gets the free space. Old attributes go only to programs that are known not to store them: systemd and
+	its generators, shells, *df*, *du*, *findmnt*, *fuser*, *fusermount*, *ls*, *lsblk*, *lsof*, *mount*, *mountpoint*,
+	*quorumfs*, *readlink*, *realpath*, *test*, *umount*, and *stat* without a format. All others, such as *chmod*, *rsync*,
+	Python and *stat -c %a*, wait for the real ones. A script should therefore not take a mode from the output of *ls*.
 
 	Calls that use the files still wait, and are checked against the real permissions when the cluster is back. A
 	user whom the last known permissions exclude can get EACCES at once.
 
-	Mount as root, outside any container, to get these quick replies for all programs. Programs outside the mount's PID
+	Mount as root, outside any container, to get these quick replies for all users. Programs outside the mount's PID
 	namespace still hang in *stat*(2). If the mount lacks CAP_SYS_PTRACE, so do those of users other than root and the
 	mount's owner. For root and that owner, *access*(2), *chdir*(2) and *inotify_add_watch*(2) of the mount point then
 	succeed or fail by the last known permissions. If the mount lacks either that capability or CAP_SYS_ADMIN, you may be

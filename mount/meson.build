@@ -82,8 +82,6 @@ mount_sources = files(
   'quickstat/replies.c',
   'quickstat/silence.c',
   'quickstat/stored.c',
-  'quickstat/told.c',
-  'quickstat/told_saved.c',
   'quickstat/unchecked.c',
   'removed.c',
   'refusals.c',

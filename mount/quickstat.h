@@ -12,14 +12,12 @@
  *     the real permissions. A descriptor of the root is checked when it is first read.
  *  3. While a thread is unchecked, the kernel may cache neither the root's attributes nor its names.
  *
- * Three more keep programs from acting on an untrue one:
+ * Two more keep programs from acting on an untrue one:
  *
  *  4. The mount keeps the replies current (refresh.c) and stores them for the next boot (stored.c). What it has never
  *     known is an error, except for the mode and the owner, which are as closed as rule 2 allows.
- *  5. Programs whose purpose is to change or copy attributes keep waiting. The mount could not stop them later,
- *     because they may write to another filesystem.
- *  6. Any other process whose quick reply proves untrue gets ECANCELED when it lists or changes the directory. So do
- *     changes that pass the untrue values on within the mount (told.h).
+ *  5. Only a viewer (caller/program.h) receives old permissions, times or extended attributes. Any other program waits
+ *     for the real ones. The mount could not stop it later, because it may copy them to another filesystem.
  */
 #ifndef QFS_MOUNT_QUICKSTAT_H
 #define QFS_MOUNT_QUICKSTAT_H
@@ -65,22 +63,5 @@ void mount__unchecked_clear(const struct request *r);
 bool mount__recheck(fuse_req_t req, uint64_t id, unsigned rights);
 /* Does that for the LOOKUP of an unchecked caller, or makes the kernel repeat the whole path instead. */
 bool mount__recheck_lookup(fuse_req_t req, uint64_t parent, const char *name);
-
-enum directory_use {
-    USE_ENTRIES,    /* The request lists the directory or changes a name in it. */
-    USE_ATTRIBUTES, /* It changes the directory's own attributes. */
-};
-
-/* What a SETATTR sets. */
-struct new_attributes {
-    uint32_t mask; /* of FS_SET_MODE, FS_SET_UID, FS_SET_GID and FS_SET_MTIME; other bits are ignored */
-    uint32_t mode; /* only ACCESSPERMS, because chmod(1) keeps the set-group-ID bit of a directory */
-    uint32_t uid, gid;
-    int64_t seconds; /* of the mtime; programs may drop the fraction */
-};
-
-/* Applies rule 6 to the request in the input buffer. Returns true if it has refused the request, or has taken it over
- * until the real replies are known. `sets` may be NULL. */
-bool mount__refuse_misled(fuse_req_t req, uint64_t id, enum directory_use use, const struct new_attributes *sets);
 
 #endif

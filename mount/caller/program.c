@@ -9,24 +9,49 @@
 
 #define ARGUMENTS_MAX 4096u
 
-bool program__passes_attributes_on(pid_t thread)
+/* Reading the arguments takes a lock of the process, which only another thread could hold. ls and stat have none. */
+static bool certainly_lacks_option(pid_t thread, bool (*matches)(const char *option))
 {
-    static const char names[] = "chmod chown chgrp chcon touch getfacl setfacl chacl "
-                                "cp mv install rsync tar bsdtar cpio bsdcpio pax zip mksquashfs";
-    struct proc_status status;
-    return proc_status(thread, &status) && text_word_position(names, status.name) >= 0;
+    char words[ARGUMENTS_MAX] = "";
+    ssize_t size = proc_read(thread, "cmdline", words, sizeof words);
+    if (size <= 0 || size == sizeof words) return false;
+    for (const char *word = words; word < words + size; word += strlen(word) + 1)
+        if (word[0] == '-' && matches(word)) return false;
+    return true;
 }
 
-/* A thread that runs a script has the name of the script, and only the name tells BusyBox's programs apart. */
-bool program__is_shell(pid_t thread)
+/* Any other option of stat(1) may select output for a script, as in `chmod $(stat -c %a DIR) COPY`. */
+static bool may_select_format(const char *option) { return text_word_position("- -- -L --dereference", option) < 0; }
+
+/* The kernel cuts the name of a thread to 15 bytes. */
+static bool is_viewer_name(const char *name)
 {
-    static const char names[] = "sh ash bash dash ksh ksh93 mksh zsh fish csh tcsh";
-    char link[PROC_PATH_BYTES], program[PATH_MAX] = "";
+    static const char names[] = "systemd systemd-executor systemd-shutdown systemd-fstab-g systemd-mount systemctl "
+                                "mount umount fusermount fusermount3 mountpoint findmnt lsblk lsof fuser "
+                                "quorumfs mount.quorumfs df du ls readlink realpath test [ "
+                                "sh ash bash dash ksh ksh93 mksh zsh fish csh tcsh";
+    return text_word_position(names, name) >= 0;
+}
+
+/* A thread that runs a script has the name of the script. */
+static bool runs_viewer_file(pid_t thread)
+{
+    char link[PROC_PATH_BYTES], path[PATH_MAX] = "";
+    if (readlink(proc_path(link, thread, "exe"), path, sizeof path - 1) <= 0) return false;
+    char *replaced = strstr(path, " (deleted)");
+    if (replaced) *replaced = '\0';
+    const char *slash = strrchr(path, '/');
+    if (!slash) return false;
+    return is_viewer_name(slash + 1) || strstr(path, "/systemd/system-generators/");
+}
+
+/* A child of systemd has its name in parentheses while it sets up a sandbox. */
+bool program__is_viewer(pid_t thread)
+{
     struct proc_status status;
-    if (proc_status(thread, &status) && text_word_position(names, status.name) >= 0) return true;
-    if (readlink(proc_path(link, thread, "exe"), program, sizeof program - 1) <= 0) return false;
-    const char *slash = strrchr(program, '/');
-    return slash && text_word_position(names, slash + 1) >= 0;
+    if (!proc_status(thread, &status)) return false;
+    if (strcmp(status.name, "stat") == 0) return certainly_lacks_option(thread, may_select_format);
+    return status.name[0] == '(' || is_viewer_name(status.name) || runs_viewer_file(thread);
 }
 
 static bool is_named(pid_t thread, const char *name)
@@ -37,14 +62,12 @@ static bool is_named(pid_t thread, const char *name)
 
 bool program__is_umount(pid_t thread) { return is_named(thread, "umount"); }
 
-/* Reading the arguments takes a lock of the process, which only another thread could hold. ls has none. */
+static bool shows_labels(const char *option)
+{
+    return strncmp(option, "--con", strlen("--con")) == 0 || strchr(option, 'Z');
+}
+
 bool program__is_ls_without_labels(pid_t thread)
 {
-    char words[ARGUMENTS_MAX] = "";
-    if (!is_named(thread, "ls")) return false;
-    ssize_t size = proc_read(thread, "cmdline", words, sizeof words);
-    if (size <= 0 || size == sizeof words) return false;
-    for (const char *word = words; word < words + size; word += strlen(word) + 1)
-        if (strncmp(word, "--con", strlen("--con")) == 0 || (word[0] == '-' && strchr(word, 'Z'))) return false;
-    return true;
+    return is_named(thread, "ls") && certainly_lacks_option(thread, shows_labels);
 }

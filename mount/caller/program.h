@@ -5,9 +5,8 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
-/* Whether the program exists to change a file's attributes, or to copy them to another file or an archive. */
-bool program__passes_attributes_on(pid_t thread);
-bool program__is_shell(pid_t thread);
+/* A *viewer* is known to only test or display the attributes of a mount point, and never to store them. */
+bool program__is_viewer(pid_t thread);
 bool program__is_umount(pid_t thread);
 /* Whether it is ls(1) without an option that shows security labels. */
 bool program__is_ls_without_labels(pid_t thread);

@@ -3,6 +3,7 @@
 
 #include <fcntl.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -43,7 +44,7 @@ static bool opens_to_examine(uint64_t flags)
     return flags & O_PATH || !(flags & (O_ACCMODE | O_CREAT | O_DIRECTORY));
 }
 
-bool system_call__returns_attributes(const struct system_call *call)
+static bool returns_attributes(const struct system_call *call)
 {
     switch (call->number) {
 #ifdef SYS_stat
@@ -75,6 +76,18 @@ bool system_call__reads(const struct system_call *call)
            n == SYS_io_uring_enter;
 }
 
+static bool lists_xattrs(const struct system_call *call)
+{
+    uint64_t n = call->number;
+    return n == SYS_listxattr || n == SYS_llistxattr || n == SYS_flistxattr || n == CALL_LISTXATTRAT;
+}
+
+bool system_call__returns_changeable(const struct system_call *call)
+{
+    if (call->number == SYS_statx) return call->arguments[3] & STATX_BASIC_STATS & ~(STATX_TYPE | STATX_INO);
+    return returns_attributes(call) || system_call__returns_xattr(call) || lists_xattrs(call);
+}
+
 bool system_call__examines(const struct system_call *call)
 {
     switch (call->number) {
@@ -85,10 +98,6 @@ bool system_call__examines(const struct system_call *call)
         return opens_to_examine(call->arguments[1]);
 #endif
     case SYS_statfs:
-    case SYS_listxattr:
-    case SYS_llistxattr:
-    case SYS_flistxattr:
-    case CALL_LISTXATTRAT:
         return true;
     case SYS_faccessat:
     case SYS_faccessat2:
@@ -96,7 +105,7 @@ bool system_call__examines(const struct system_call *call)
     case SYS_openat:
         return opens_to_examine(call->arguments[2]);
     default:
-        return system_call__returns_attributes(call) || system_call__returns_xattr(call);
+        return returns_attributes(call) || system_call__returns_changeable(call);
     }
 }
 

@@ -19,8 +19,9 @@ int system_call__await(pid_t thread, struct system_call *out);
 bool system_call__is_hidden(void);
 /* Returns whether programs use this call to examine a file. The kernel repeats each such call once after ESTALE. */
 bool system_call__examines(const struct system_call *call);
-/* These recognize the families of stat(2) and getxattr(2). */
-bool system_call__returns_attributes(const struct system_call *call);
+/* Returns whether it asks for attributes that can change, unlike the type of a file or its device. */
+bool system_call__returns_changeable(const struct system_call *call);
+/* Recognizes the family of getxattr(2). */
 bool system_call__returns_xattr(const struct system_call *call);
 /* Returns whether programs use this call to read the data of a file. */
 bool system_call__reads(const struct system_call *call);

@@ -83,12 +83,6 @@ pid_t thread__process(pid_t thread)
     return thread__describe(thread, name);
 }
 
-pid_t thread__session(pid_t thread)
-{
-    pid_t session = thread ? getsid(thread) : 0;
-    return session < 0 ? 0 : session;
-}
-
 bool thread__find_above(pid_t thread, pid_t *out)
 {
     struct proc_status status;

@@ -29,9 +29,8 @@ bool thread__looks_up_new_name(pid_t thread);
 
 /* ---- who it is ---- */
 
-/* These return 0 for an unseen thread. */
+/* Returns 0 for an unseen thread. */
 pid_t thread__process(pid_t thread);
-pid_t thread__session(pid_t thread);
 /* Stores the process of a thread, or the parent if it is the first thread. Returns false for an unseen thread. */
 bool thread__find_above(pid_t thread, pid_t *out);
 /* Returns its process and stores its name, or returns 0. */

@@ -26,7 +26,6 @@ static bool is_denied(fuse_req_t req, uint64_t id, unsigned rights)
 
 bool mount__refuse_access(fuse_req_t req, uint64_t id, unsigned rights)
 {
-    if (rights == (W_OK | X_OK) && mount__refuse_misled(req, id, USE_ENTRIES, NULL)) return true;
     if (mount__caller_is_unchecked(req, id)) return mount__recheck(req, id, rights);
     if (!is_denied(req, id, rights)) return false;
     mount__answer_err(req, -EACCES);

@@ -82,8 +82,6 @@ static uint32_t mask_of(int to_set)
 
 void mount__op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_set, struct fuse_file_info *fi)
 {
-    const struct new_attributes sets = {mask_of(to_set), st->st_mode & ACCESSPERMS, st->st_uid, st->st_gid, st->st_mtime};
-    if (mount__refuse_misled(req, ino, USE_ATTRIBUTES, &sets)) return;
     if (to_set & FUSE_SET_ATTR_SIZE && mount__fence_handle(req, fi)) return;
     if (to_set & FUSE_SET_ATTR_SIZE && !fi && mount__refuse_access(req, ino, W_OK)) return;
     if (to_set & FUSE_SET_ATTR_MTIME_NOW && mount__caller_is_unchecked(req, ino) && mount__recheck(req, ino, W_OK))

@@ -13,7 +13,6 @@
 #include "mount/quickstat.h"
 #include "mount/state.h"
 
-#include <fcntl.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 
@@ -256,7 +255,7 @@ static void accept_unchecked(struct mount *m, uint64_t id)
 static void read_dir(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, const struct fuse_file_info *fi, bool plus)
 {
     if (mount__slot_of(req, fi)->unchecked) {
-        if (mount__refuse_misled(req, ino, USE_ENTRIES, NULL) || mount__recheck(req, ino, R_OK)) return;
+        if (mount__recheck(req, ino, R_OK)) return;
         accept_unchecked(fuse_req_userdata(req), fi->fh);
     }
     struct request *r = mount__begin(req, KV_READDIR, ino, finish_page);
@@ -301,13 +300,10 @@ struct dir *mount__dir_restore(struct mount *m, uint64_t id)
     return d;
 }
 
-/* The LOOKUP before it has confirmed the directory; there is nothing to ask. A misled caller of opendir(3) is refused
- * here, because many programs take an error of readdir(3) for the end of the directory. */
+/* The LOOKUP before it has confirmed the directory; there is nothing to ask. */
 void mount__op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
     bool unchecked = mount__caller_is_unchecked(req, ino);
-    bool may_only_examine = unchecked && !(fi->flags & O_DIRECTORY); /* as df(1) does, which must not wait */
-    if (!may_only_examine && mount__refuse_misled(req, ino, USE_ENTRIES, NULL)) return;
     if (!unchecked && mount__refuse_access(req, ino, R_OK)) return;
     struct mount *m = fuse_req_userdata(req);
     struct dir *d = dir_new(m, ino);

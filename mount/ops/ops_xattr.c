@@ -54,7 +54,7 @@ static void finish_changed(struct request *r, const struct kv_reply *reply)
 void mount__op_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name, const char *value, size_t size, int flags)
 {
     if (!is_stored(req, name)) return mount__answer_err(req, -EOPNOTSUPP);
-    if (mount__refuse_misled(req, ino, USE_ATTRIBUTES, NULL) || refuse_access(req, ino, name, W_OK)) return;
+    if (refuse_access(req, ino, name, W_OK)) return;
     struct request *r = mount__begin(req, KV_SETXATTR, ino, finish_changed);
     if (!r) return;
     r->call.op.name = slice_str(name);
@@ -68,7 +68,7 @@ void mount__op_removexattr(fuse_req_t req, fuse_ino_t ino, const char *name)
 {
     if (!is_stored(req, name))
         return mount__answer_err(req, strcmp(name, FS_XATTR_CAPABILITY) ? -EOPNOTSUPP : -ENODATA);
-    if (mount__refuse_misled(req, ino, USE_ATTRIBUTES, NULL) || refuse_access(req, ino, name, W_OK)) return;
+    if (refuse_access(req, ino, name, W_OK)) return;
     struct request *r = mount__begin(req, KV_REMOVEXATTR, ino, finish_changed);
     if (!r) return;
     r->call.op.name = slice_str(name);

@@ -67,15 +67,18 @@ void quickstat__drop_known(struct known_dir *known)
 /* ---- real replies ---- */
 
 /* New times alone are not worth a write to the disk. */
+static bool is_news(const struct known_dir *known, enum root_query query, const struct fs_attr *attr, struct slice data)
+{
+    if (!(known->has & QUERY_BIT(query))) return true;
+    if (query != ROOT_ATTR) return !slice_eq(buf_slice(&known->data[query]), data);
+    return attr->mode != known->attr.mode || attr->uid != known->attr.uid || attr->gid != known->attr.gid;
+}
+
 static void take(struct mount *m, uint64_t dir, enum root_query query, const struct fs_attr *attr, struct slice data)
 {
-    const struct told_reply real = told__reply_of(query, attr, data);
     struct known_dir *known = quickstat__find_known(m, dir);
-    told__prove(&m->quickstat->told, dir, real, clock_now(m->clock));
-    quickstat__save_told(m);
     if (!known) return;
-    const struct told_reply old = told__reply_of(query, &known->attr, buf_slice(&known->data[query]));
-    if (!(known->has & QUERY_BIT(query)) || old.digest != real.digest) quickstat__save_soon(m);
+    if (is_news(known, query, attr, data)) quickstat__save_soon(m);
     if (query == ROOT_ATTR && attr->has_xattr && !known->attr.has_xattr) known->has &= ~XATTR_QUERIES;
     if (query == ROOT_ATTR) known->attr = *attr;
     known->has |= QUERY_BIT(query);

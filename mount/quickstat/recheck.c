@@ -3,7 +3,6 @@
 
 #include "fs/access.h"
 #include "mount/caller/caller.h"
-#include "mount/caller/program.h"
 #include "mount/caller/thread.h"
 #include "mount/nested.h"
 #include "mount/quickstat/state.h"
@@ -19,7 +18,7 @@ bool quickstat__permits(fuse_req_t req, const struct fs_attr *dir, struct slice 
            mount__caller_may(req, &closed, rights, 0, RIGHTS_GRANTED);
 }
 
-static void replay(struct request *r, bool is_checked)
+static void replay(struct request *r)
 {
     struct mount *m = r->m;
     struct buf request = r->data;
@@ -30,7 +29,7 @@ static void replay(struct request *r, bool is_checked)
     mount__answer_none(r->req);
     mount__end(r);
     mount__root_translate(&m->root, request.p, request.n);
-    m->quickstat->replaying = is_checked;
+    m->quickstat->replaying = true;
     mount__replay(m, buf_slice(&request));
     m->quickstat->replaying = false;
     if (slot) mount__slot_free(&m->ledger, slot);
@@ -90,7 +89,7 @@ static void finish_acl(struct request *r, const struct kv_reply *reply)
     if (reply->status < 0 && reply->status != -ENODATA) return refuse(r, reply->status);
     struct slice acl = reply->status < 0 ? (struct slice){0} : reply->data;
     if (!quickstat__permits(r->req, &r->attr, acl, r->rights)) return refuse(r, -EACCES);
-    replay(r, true);
+    replay(r);
 }
 
 static void finish_attributes(struct request *r, const struct kv_reply *reply)
@@ -147,11 +146,8 @@ static void inspect_lookup(struct timer *timer)
 bool mount__recheck_lookup(fuse_req_t req, uint64_t parent, const char *name)
 {
     struct mount *m = fuse_req_userdata(req);
-    struct unchecked_thread *caller = quickstat__find_unchecked(req, parent);
+    const struct unchecked_thread *caller = quickstat__find_unchecked(req, parent);
     if (m->quickstat->replaying) return false;
-    if (caller->first_told) told__withdraw(&m->quickstat->told, caller->dir, caller->first_told);
-    quickstat__save_told(m);
-    caller->first_told = 0;
     struct request *r = begin(req, parent, X_OK);
     if (!r) return true;
     mount__nested_watch(r, name);
@@ -164,49 +160,5 @@ bool mount__recheck_lookup(fuse_req_t req, uint64_t parent, const char *name)
     } else {
         repeat_path(r, NULL);
     }
-    return true;
-}
-
-/* ---- misled callers ---- */
-
-static void finish_proof(struct request *r, const struct kv_reply *reply)
-{
-    enum root_query query = quickstat__query_of(&r->call.op);
-    bool is_absent = reply->status == -ENODATA && r->call.op.code == KV_GETXATTR;
-    if (reply->status < 0 && !is_absent) return mount__reply_err(r, reply->status);
-    quickstat__note(r->m, quickstat__dir_of(r->m, r->call.op.ino), query, reply);
-    replay(r, false);
-}
-
-/* The kernel repeats a call after ESTALE, and turns EAGAIN from a SETXATTR into EOPNOTSUPP, which programs ignore. The
- * invalidation lets the mount see the caller's next stat(2). */
-bool mount__refuse_misled(fuse_req_t req, uint64_t id, enum directory_use use, const struct new_attributes *sets)
-{
-    struct mount *m = fuse_req_userdata(req);
-    struct told *told = &m->quickstat->told;
-    uint64_t dir = quickstat__dir_of(m, id);
-    enum root_query needed;
-    if (!told__concerns(told, dir, clock_now(m->clock)) && !told__has_old_permissions(told, sets)) return false;
-    /* A shell only tests attributes, and would take the error for an empty directory when it expands a pattern. */
-    if (use == USE_ENTRIES && program__is_shell(fuse_req_ctx(req)->pid)) return false;
-    const struct told_caller caller = quickstat__caller_of(req, dir);
-    int verdict = told__judge(told, caller, use, sets, &needed);
-    if (verdict == 0) return false;
-    if (verdict < 0) {
-        quickstat__save_told(m);
-        trace_warn(
-            m->trace,
-            "mount: process %d gets ECANCELED for inode %llu, because it may be using attributes that were out of "
-            "date during an outage; repeat its command",
-            (int)caller.process, (unsigned long long)mount__inode_of(id));
-        mount__order_invalidate(m, id);
-        mount__answer_err(req, verdict);
-        return true;
-    }
-    struct request *r = begin(req, id, 0);
-    if (!r) return true;
-    r->call.op = quickstat__op_of(m, dir, needed);
-    r->finish = finish_proof;
-    mount__send(r);
     return true;
 }

@@ -78,12 +78,6 @@ static void on_timer(struct timer *timer)
     }
 }
 
-void quickstat__refresh_all(struct known_dir *known)
-{
-    known->refresh.wanted |= QUERY_BIT(ROOT_ATTR) | QUERY_BIT(ROOT_STATFS);
-    known->refresh.xattrs_ctime = 0;
-}
-
 void mount__last_known_fetch(struct mount *m)
 {
     struct quickstat *q = m->quickstat;

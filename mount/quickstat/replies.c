@@ -122,7 +122,7 @@ static void choose_attributes(const struct request *r, struct fs_attr *attr)
  * cannot be recognized when it returns. */
 static bool needs_real_reply(const struct request *r)
 {
-    if (!caller_of(r) || mount__export_from_nfs(r) || program__passes_attributes_on(caller_of(r))) return true;
+    if (!caller_of(r) || mount__export_from_nfs(r)) return true;
     return thread__process(caller_of(r)) == getpid();
 }
 
@@ -130,19 +130,8 @@ static bool needs_real_reply(const struct request *r)
  * ACL to check the owner, which is root while the attributes are unknown. */
 static bool reaches_program(const struct request *r, enum root_query query, const struct system_call *call)
 {
-    if (query == ROOT_ATTR) return !call || system_call__returns_attributes(call);
     if (query != ROOT_ACL) return true;
     return call ? system_call__returns_xattr(call) : !has_attributes(r) && fuse_req_ctx(r->req)->uid == 0;
-}
-
-static void note_told(struct request *r, struct unchecked_thread *t, enum root_query query, struct slice data)
-{
-    const struct told_caller caller = quickstat__caller_of(r->req, dir_of(r));
-    bool is_first = told__add(&r->m->quickstat->told, caller, told__reply_of(query, &r->attr, data));
-    quickstat__save_told(r->m);
-    struct known_dir *known = quickstat__find_known(r->m, dir_of(r));
-    if (known) quickstat__refresh_all(known);
-    if (query == ROOT_ATTR && is_first) t->first_told = caller.process;
 }
 
 static void cancel_with(struct request *r, void (*finish)(struct request *r, const struct kv_reply *cancelled))
@@ -166,15 +155,14 @@ static void reply_quickly(struct request *r, const struct system_call *call, str
     struct slice data;
     enum root_query query = quickstat__query_of(&r->call.op);
     bool is_known = find_reply(r, query, &data), is_told = reaches_program(r, query, call);
+    if ((!call || system_call__returns_changeable(call)) && !program__is_viewer(caller_of(r))) return;
     if (!is_known && !is_told && has_attributes(r)) return;
     choose_attributes(r, &attr);
     if (!call && excludes_hidden_caller(r, &attr)) return;
     struct unchecked_thread *t = quickstat__mark_unchecked(r->req, r->call.op.ino);
     t->is_hidden = !call;
     t->asks_again = call && !system_call__opens_path(call);
-    if (query == ROOT_ATTR) t->first_told = 0;
     r->attr = attr;
-    if (is_known && is_told) note_told(r, t, query, data);
     cancel_with(r, is_known || is_told ? send_last_known : send_open_acl);
 }
 
@@ -247,7 +235,6 @@ void mount__quickstat_init(struct mount *m, const char *file)
     q->bound.table_fd = -1;
     quickstat__get_known(m, 0);
     quickstat__stored_init(m, file);
-    quickstat__restore_told(m);
 }
 
 void mount__quickstat_stop(struct mount *m)
@@ -271,6 +258,5 @@ void mount__quickstat_free(struct mount *m)
     list_for_each_safe(link, next, &q->known) quickstat__drop_known(container_of(link, struct known_dir, link));
     if (q->bound.table_fd >= 0) close(q->bound.table_fd);
     buf_free(&q->bound.attrs);
-    buf_free(&q->told.records);
     free(q);
 }

@@ -4,10 +4,16 @@
 
 #include "mount/quickstat.h"
 #include "mount/quickstat/silence.h"
-#include "mount/quickstat/told.h"
 #include "mount/state.h"
 
 #define CALLER_POLL_NS NS_PER_MS /* until the caller of a request has gone to sleep */
+
+/* The queries that stat(1), df(1) and `ls -l` make of a mount point, in the order in which they are fetched. The stored
+ * replies use these numbers. */
+enum root_query { ROOT_ATTR, ROOT_STATFS, ROOT_XATTRS, ROOT_ACL, ROOT_DEFAULT_ACL, ROOT_LABEL, ROOT_QUERIES };
+
+#define QUERY_BIT(query) (1u << (query))
+#define XATTR_QUERIES    (QUERY_BIT(ROOT_QUERIES) - QUERY_BIT(ROOT_XATTRS))
 
 /* The last known replies about the root or a bound directory. */
 struct known_dir {
@@ -43,7 +49,6 @@ struct unchecked_thread {
     bool is_hidden;    /* Its system call is unknown. */
     bool asks_again;   /* Its system call sends a request about whatever directory it finds. */
     bool repeats_path; /* Its next GETATTR of the directory has to wait. */
-    pid_t first_told;  /* its process, if only the thread's latest GETATTR has told that the attributes */
 };
 
 struct quickstat {
@@ -56,8 +61,6 @@ struct quickstat {
     struct kv_call probe;
     struct list unchecked;
     struct timer unchecked_poll;
-    struct told told;
-    bool has_saved_told;
     bool replaying; /* a request that has passed mount__recheck() */
 };
 
@@ -88,23 +91,15 @@ void quickstat__note(struct mount *m, uint64_t dir, enum root_query query, const
 /* recheck.c. `acl` is empty if the directory has none. */
 bool quickstat__permits(fuse_req_t req, const struct fs_attr *dir, struct slice acl, unsigned rights);
 
-/* refresh.c. Fetches all replies as soon as the cluster is back, which proves the quick ones. */
-void quickstat__refresh_all(struct known_dir *known);
-
 /* stored.c. The files are read and written on notifier threads, except by quickstat__stored_free(). */
 void quickstat__stored_init(struct mount *m, const char *file);
 void quickstat__load(struct mount *m);
 void quickstat__save_soon(struct mount *m);
 void quickstat__stored_free(struct mount *m);
 
-/* told_saved.c. Save the records after each change. */
-void quickstat__save_told(struct mount *m);
-void quickstat__restore_told(struct mount *m);
-
 /* unchecked.c */
 struct unchecked_thread *quickstat__mark_unchecked(fuse_req_t req, uint64_t id);
 struct unchecked_thread *quickstat__find_unchecked(fuse_req_t req, uint64_t id);
-struct told_caller quickstat__caller_of(fuse_req_t req, uint64_t dir);
 /* Returns the thread's refusal or 0, and forgets it. */
 int quickstat__take_refusal(fuse_req_t req, uint64_t id);
 

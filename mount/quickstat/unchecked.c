@@ -30,12 +30,6 @@ bool mount__unchecked_exist(const struct mount *m, uint64_t id)
 
 bool mount__caller_is_unchecked(fuse_req_t req, uint64_t id) { return quickstat__find_unchecked(req, id); }
 
-struct told_caller quickstat__caller_of(fuse_req_t req, uint64_t dir)
-{
-    pid_t thread = fuse_req_ctx(req)->pid, process = thread__process(thread);
-    return (struct told_caller){dir, process ? process : thread, thread ? thread__session(thread) : -1};
-}
-
 static void forget(struct unchecked_thread *t)
 {
     list_remove(&t->link);
@@ -44,13 +38,8 @@ static void forget(struct unchecked_thread *t)
 
 void mount__unchecked_clear(const struct request *r)
 {
-    struct told *told = &r->m->quickstat->told;
     struct unchecked_thread *t = quickstat__find_unchecked(r->req, r->call.op.ino);
     if (t) forget(t);
-    uint64_t dir = quickstat__dir_of(r->m, r->call.op.ino);
-    if (!told__concerns(told, dir, clock_now(r->m->clock))) return;
-    told__correct(told, dir, quickstat__caller_of(r->req, dir).process);
-    quickstat__save_told(r->m);
 }
 
 int quickstat__take_refusal(fuse_req_t req, uint64_t id)

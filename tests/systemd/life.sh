@@ -6,7 +6,7 @@
 
 kinds=([1]=voter [3]=witness [4]=client [5]=standby)
 machines=("${!kinds[@]}")
-steps=(look reload reexec read_only_usr upgrade shutdown boot remove reinstall purge reinstall)
+steps=(look sandbox reload reexec read_only_usr upgrade shutdown boot remove reinstall purge reinstall)
 # A step may take this much longer without a majority, and a command may be silent for this long.
 patience=$((10 * ${QFS_DEADLINE_FACTOR:-1}))
 M=/mnt/quorumfs
@@ -69,6 +69,12 @@ waits_for_cluster() { expect 124 '' on "$n" "timeout 2 ls $M/.snapshots/"; }
 # ---- the steps ----
 
 step_look() { expect 0 quorumfs as_admin "df; ls -l /mnt"; }
+step_sandbox() {
+    local setting
+    for setting in DynamicUser=yes {ReadOnly,Inaccessible}Paths=$M; do
+        expect 0 '^$' as_admin "systemd-run --quiet --wait -p ProtectSystem=strict -p $setting true"
+    done
+}
 step_reload() { expect 0 '^$' as_admin "systemctl daemon-reload"; }
 step_reexec() {
     expect 0 '^$' as_admin "systemctl daemon-reexec"
@@ -186,7 +192,7 @@ is_locked_out() {
     expect 0 '^shared$' on $n "$read"
     cut_off
     on 2 "chmod 700 $M"
-    expect 0 '^755$' on $n "stat -c %a $M"
+    expect 0 '^drwxr-xr-x' on $n "ls -ld $M"
     expect 1 "Permission denied" on $n "$read" &
     sleep 3
     reconnect

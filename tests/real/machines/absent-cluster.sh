@@ -3,8 +3,8 @@
 # With -o quickstat, programs examine the mount point without the cluster, and every use of its files still waits. The
 # permissions of the time when the cluster returns decide, also if the mount may not inspect its callers. The same holds
 # for a bind mount of a directory, and after a crash of the mount process.
-# shellcheck source=tests/real/lib/net.sh
-. "$TOP/tests/real/lib/net.sh"
+# shellcheck source=tests/real/lib/absent.sh
+. "$TOP/tests/real/lib/absent.sh"
 chmod 755 "$WORK"
 C=$D
 mkdir -p top/{known,booted,blind,bound,crashed,bound-crashed} plain whole crashed-whole public
@@ -45,7 +45,7 @@ for n in $(seq 20); do touch "holder/$n" && rm "holder/$n"; done
 chmod 750 holder
 sync holder
 kill -STOP "$(<holder.pid)"
-expect 0 '^750$' stat -c %a top/known
+expect 0 '^750$' "$VIEW_STAT" -c %a top/known
 logged n1.log "did not answer a recall"
 kill -CONT "$(<holder.pid)"
 umount holder
@@ -58,7 +58,6 @@ expect 0 '^[1-9]' within 6 stat -f -c %a top/known
 kill_node 1
 attach top/booted nowait,quickstat :/home
 WRAPPER="setpriv --bounding-set -sys_ptrace" attach top/blind nowait,quickstat :/home
-has_no_lease() { ! timeout 1 ls "$1"; }
 for name in crashed crashed-whole; do
     kill -9 "$(<$name.pid)"
     until_ok 20 grep "took over" $name.log
@@ -67,14 +66,14 @@ for point in top/{known,bound} plain; do until_ok 30 has_no_lease "$point"; done
 expect 124 "" timeout 2 stat plain
 expect 0 "^drwxr-x---\+ +3 +$OWNER .* known" within 10 ls -ln top
 refute grep '^ls:' <<<"$said"
-expect 0 "^750 $OWNER directory$" within 3 stat -c '%a %u %F' top/booted
+expect 0 "^750 $OWNER directory$" within 3 "$VIEW_STAT" -c '%a %u %F' top/booted
 expect 0 '^[1-9]' within 3 stat -f -c %a top/booted
 expect 0 top/known within 3 df top/known top/booted/ top/blind
 expect 0 directory as $FRIEND timeout "$(deadline 3)" stat top/known/.
 expect 1 "cluster is unavailable" within 10 "$QFS" mount --upgrade top/booted
 
 say "a bound directory can be examined, and no other directory"
-for point in top/bound*; do expect 0 "^750 $OWNER$" within 3 stat -c '%a %u' "$point"; done
+for point in top/bound*; do expect 0 "^750 $OWNER$" within 3 "$VIEW_STAT" -c '%a %u' "$point"; done
 expect 0 top/bound-crashed within 5 df top/bound*
 expect 0 '^[1-9]' within 3 stat -f -c %a top/bound
 expect 0 public as $FRIEND timeout "$(deadline 3)" sh -c 'stat -f public/. && ls -ld public'
@@ -82,7 +81,7 @@ expect 124 "" timeout 2 stat - <&5
 exec 5<&-
 
 say "a remount adds the option, and a restarted process keeps it"
-expect 1 "not permitted" as $FRIEND getfattr -n system.quorumfs.noquickstat top/known
+expect 1 "not permitted" as $FRIEND /usr/bin/python3 -c 'import os; os.getxattr("top/known", "system.quorumfs.noquickstat")'
 q mount -o remount,quickstat "$D" plain
 kill -9 "$(<plain.pid)"
 until_ok 20 grep "took over" plain.log
@@ -109,8 +108,8 @@ for point in top/*; do
 done
 # Only root and the mount's user get the last known reply without an inspection. This root has no rights to the files.
 limited=(0 --bounding-set "-dac_override,-dac_read_search")
-waits 0 "" 0 mkdir top/blind/by-root
-waits 1 "$DENIED" "${limited[@]}" cat top/blind/file
+waits 0 "" 0 "$VIEW_PYTHON" -c 'import os; os.mkdir("top/blind/by-root")'
+waits 1 "$DENIED" "${limited[@]}" bash -c ": <top/blind/file"
 waits 2 "$DENIED" "${limited[@]}" sh -c ": >top/blind/by-limited-root"
 sleep 2
 for point in top/{known,booted,crashed,bound*}; do waits 1 "No such file" 0 cat "$point/absent"; done

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Without its cluster, a mount shows the last real attributes and free space, also after a crash and after a boot. It returns
 # an error for what it has never known. A failover causes no such reply.
-# shellcheck source=tests/real/lib/net.sh
-. "$TOP/tests/real/lib/net.sh"
+# shellcheck source=tests/real/lib/absent.sh
+. "$TOP/tests/real/lib/absent.sh"
 chmod 755 "$WORK"
 C=$D
 mount -t tmpfs tmpfs /var/cache
@@ -16,14 +16,13 @@ power_off() {
     umount -l bound whole volume addressed
 }
 describe() {
-    stat -c '%n %a %u %g' "$@"
+    "$VIEW_STAT" -c '%n %a %u %g' "$@"
     stat -f -c '%n %b %a' "$@" | sed '/^\(whole\|addressed\) /s/ [1-9].*/ some/'
-    /usr/bin/python3 -c 'import os, sys
+    "$VIEW_PYTHON" -c 'import os, sys
 for path in sys.argv[1:]: print(path, [(name, os.getxattr(path, name)) for name in os.listxattr(path)])' "$@"
 }
 export -f describe
 still_shows() { diff "$1" <(within 20 bash -c 'describe "$@"' - "${@:2}" 2>&1); }
-has_no_lease() { ! timeout 1 ls "$1"; }
 user=(setpriv --reuid 2001 --regid 2001 --clear-groups timeout "$(deadline 10)")
 
 up --nodes 3
@@ -40,7 +39,7 @@ up --nodes 3
 chmod 700 "$M/damaged"
 hung=$(pid_of "$(leader)")
 kill -STOP "$hung"
-expect 0 '^700$' stat -c %a damaged
+expect 0 '^700$' "$VIEW_STAT" -c %a damaged
 kill -CONT "$hung"
 umount damaged
 
@@ -52,6 +51,7 @@ setfacl -m u:2003:rx,d:u:2003:r "$M" "$M/volume"
 for point in whole addressed bound volume; do
     mkdir -p real && ln -s "$M$([[ $point == whole || $point == addressed ]] || echo /volume)" real/$point
 done
+ln -s ../viewers real
 (cd real && describe whole/ addressed/ volume/ bound/) | sed 's|/ | |; /^\(whole\|addressed\) [0-9]* [0-9]*$/s/ [1-9].*/ some/' >expected
 grep -v ^bound expected >expected-unbound
 sleep $((10 + $(deadline 3))) # The second fetch in a row waits 8 s.
@@ -77,10 +77,10 @@ for file in "$D"/last-known/*; do truncate -s -1 "$file"; done
 attach new "$D:/new"
 attach damaged "$D:/damaged"
 for point in new damaged; do
-    expect 0 '^710 0 0$' "${user[@]}" stat -c '%a %u %g' $point
+    expect 0 '^710 0 0$' "${user[@]}" "$VIEW_STAT" -c '%a %u %g' $point
     expect 1 "temporarily unavailable" within 10 df $point
     for call in 'getxattr(path, "system.posix_acl_access")' 'getxattr(path, "system.posix_acl_default")' 'listxattr(path)'; do
-        expect 1 BlockingIOError "${user[@]}" /usr/bin/python3 -c "import os; path = '$point'; os.$call"
+        expect 1 BlockingIOError "${user[@]}" "$VIEW_PYTHON" -c "import os; path = '$point'; os.$call"
     done
 done
 within 10 umount damaged

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # A filesystem that is mounted below the mount stays there when a lookup on the way to it times out, is refused, or is in
 # flight during a crash. Linux 6.1 and 6.12 detach it after any of these, and later kernels only after the crash.
-# shellcheck source=tests/real/lib/net.sh
-. "$TOP/tests/real/lib/net.sh"
+# shellcheck source=tests/real/lib/absent.sh
+. "$TOP/tests/real/lib/absent.sh"
 chmod 755 "$WORK"
 C=$D
 mkdir soft hard
@@ -16,7 +16,6 @@ waits_in_lookup() {
         until_ok 30 sh -c "grep -q fuse_dentry_revalidate /proc/\$(pgrep --ns $$ --nslist net -xf '$pattern')/stack"
     done
 }
-has_no_lease() { ! timeout 1 ls "$1"; }
 begin_outage() {
     kill -STOP "$(pid_of 1)"
     for point in soft hard; do until_ok 30 has_no_lease $point; done

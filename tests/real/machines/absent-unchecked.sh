@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # A thread that has received the root's last known permissions may be on its way to a name in the root. Until it must have
 # arrived, the kernel may cache no such name, because the mount would then miss the lookup that it has to check.
-# shellcheck source=tests/real/lib/net.sh
-. "$TOP/tests/real/lib/net.sh"
+# shellcheck source=tests/real/lib/absent.sh
+. "$TOP/tests/real/lib/absent.sh"
 C=$D
 lent_names() { q stats --json point | grep -Eo '"lent_names": [0-9]+'; }
 # is_lent NAME
@@ -21,7 +21,7 @@ q mount -o nowait,quickstat --pidfile "$WORK/point.pid" "$D" point
 
 # While its child opens the pipe, the thread sleeps uninterruptibly, as it would for the root's lock.
 mkfifo pipe
-/usr/bin/python3 -c 'import os
+"$VIEW_PYTHON" -c 'import os
 os.stat("point")
 os.posix_spawn("/bin/true", ["true"], {}, file_actions=[(os.POSIX_SPAWN_OPEN, 0, "pipe", os.O_RDONLY, 0)])' &
 teardown() { : <>"$WORK/pipe"; }
