@@ -207,15 +207,15 @@ static void note_names(const struct footprint *f, const struct kv_op *op)
     }
 }
 
-/* Returns the space of the named files that the change could remove or shorten. */
-static uint64_t removable_bytes(const struct footprint *f, const struct kv_op *op)
+/* Returns the weight of the named files that the change could remove or shorten. */
+static uint64_t removable_weight(const struct footprint *f, const struct kv_op *op)
 {
     struct fs_attr attr;
     uint64_t bytes = 0;
     if (op->code == KV_WRITE) return 0;
     for (unsigned i = 0; i < f->n; i++)
         if (fs_getattr(f->cache->fs, f->entry[i]->ino, &attr) == 0 && S_ISREG(attr.mode) && attr.nlink)
-            bytes += attr.blocks * S_BLKSIZE;
+            bytes += kv_removal_weight(attr.blocks * S_BLKSIZE, 1);
     return bytes;
 }
 
@@ -228,7 +228,7 @@ static void execute(const struct footprint *f, const struct kv_op *op, enum cach
     unsigned nbases = find_bases(f, bases);
     /* The store applies the change with exactly this time, so programs never see a timestamp change afterwards. */
     int64_t time = cache__wall_next(&c->wall, c->now, clock_wall(c->clock), kv_client_leader_time(c->client));
-    uint64_t removable = removable_bytes(f, op);
+    uint64_t removable = removable_weight(f, op);
     kv_replica_change(c->replica, op, c->epoch.next_ino, time, reply);
     if (reply->status < 0) return;
     uint64_t created = kv_created(op, reply);
@@ -239,7 +239,7 @@ static void execute(const struct footprint *f, const struct kv_op *op, enum cach
     if (!chunk) chunk = cache__stream_change(c, op, created, time, is_heavy(c, op));
     c->stream.write->file_size = reply->attr.size;
     c->stats.local_changes++;
-    if (removable) cache__stream_freed(c, chunk, removable - min_u64(removable, removable_bytes(f, op)));
+    if (removable) cache__stream_freed(c, chunk, removable - min_u64(removable, removable_weight(f, op)));
     /* Other processes can see the change now, but the kernel updates its attributes only when the caller resumes. */
     if (op->code == KV_WRITE || op->code == KV_SETATTR || op->code == KV_FALLOCATE) cache__invalidate(c, f->entry[0]);
     for (unsigned i = 0; i < f->n; i++) mark_changed(c, f->entry[i], chunk);
@@ -280,7 +280,7 @@ static enum verdict try_change(struct cache *c, const struct kv_op *op, bool may
     if (cache__stream_too_slow(c, op)) return VERDICT_FORWARD;
     struct footprint f = cache__footprint(c, op);
     if (uses_damaged_file(&f, op)) return VERDICT_FORWARD;
-    if (op->code == KV_UNLINK && removable_bytes(&f, op) >= LOCAL_UNLINK_MAX) return VERDICT_FORWARD;
+    if (op->code == KV_UNLINK && removable_weight(&f, op) >= LOCAL_UNLINK_MAX) return VERDICT_FORWARD;
     if (breaks_passage(&f)) return VERDICT_FORWARD;
     enum verdict verdict = check_leases(&f, op, may_ask);
     if (verdict == VERDICT_FORWARD) return verdict;

@@ -103,6 +103,7 @@ struct fs_local {
     struct omap *gaps;                /* see struct fs_view; may be NULL */
     struct fs_edits *edits;           /* see fs/data/edits.h; may be NULL */
     uint64_t orphaned_bytes;          /* of all files so far that mounts had to release */
+    uint64_t orphaned_files;          /* their number */
     uint64_t swept_bytes;             /* that deleted snapshots have released so far */
 };
 

@@ -174,6 +174,7 @@ void fs__unname_apply(struct unname *u, struct fs *fs, const struct fs_ctx *ctx,
     fs__inode_put(fs->map, u->inode);
     if (u->nameless) fs__hide(fs, u->inode->contents);
     if (u->asks) fs->local.orphaned_bytes += u->inode->a.blocks * BLOCK_BYTES;
+    fs->local.orphaned_files += u->asks;
     if (u->asks) owe_all(fs->map, ctx, held, u->inode);
     else if (u->nameless) owe(fs->map, 0, u->inode->a.ino);
     if (u->asks) report_debt(fs, u->inode->a.ino);

@@ -53,6 +53,8 @@ int kv_op_decode(struct slice in, struct kv_op *out);
 void kv_reply_encode(enum kv_code code, const struct kv_reply *r, struct buf *out);
 int kv_reply_decode(enum kv_code code, struct slice in, struct kv_reply *out);
 int kv_statfs_decode(struct slice in, struct kv_statfs *out);
+/* A statfs waits for removals that weigh a megabyte. Empty files have a weight too, because they free inodes. */
+static inline uint64_t kv_removal_weight(uint64_t bytes, uint64_t files) { return bytes + files * 4 * KIB; }
 /* Iterates over the data of READDIR and LIST. False at the end (or at damage: then r->bad). */
 bool kv_dirent_next(struct reader *r, struct slice *name, struct fs_attr *attr);
 

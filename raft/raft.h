@@ -276,6 +276,7 @@ struct node_report {
     uint64_t lacks_bytes;               /* as in struct node_status */
     uint64_t state_limit;
     uint64_t whole_index;               /* It has stored all live data up to this entry. From 0.9.0; see raft/data/fallback.h. */
+    uint64_t full_margin;               /* see log_full_margin(). From 0.11.0. */
 };
 struct node_report *node_own_report(struct node *n);    /* The caller keeps its fields up to date. */
 /* Returns NULL if the member has not reported lately on its current connection, or runs a release before 0.4.0. */

@@ -43,6 +43,7 @@ bool absence_ignore(struct budget *b, const struct place_member *seen, const str
     {
         struct plan_member *member = &b->members[m];
         const struct member_space usual = seen[m].whole.disk_bytes ? seen[m].whole : kv__member_space(map, member->id);
+        member->capacity += min_u64(seen[m].report.full_margin, LOG_CAPACITY_MAX - member->capacity);
         if (is_starting(&seen[m]) && usual.disk_bytes > member->disk_bytes) set_space(member, usual);
         if (!is_expected(b, m, &seen[m])) continue;
         if (!seen[m].has_reported) {

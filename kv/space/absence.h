@@ -7,8 +7,8 @@
 
 #include "kv/space/place_view.h"
 
-/* Changes the budget as if these members were back. `seen` is in the order of b->members. Returns false if nothing is
- * known about some voter, which then counts like the largest member. */
+/* Changes the budget as if these members were back, and as if no log kept a margin. `seen` is in the order of
+ * b->members. Returns false if nothing is known about some voter, which then counts like the largest member. */
 bool absence_ignore(struct budget *b, const struct place_member *seen, const struct omap *map);
 /* Returns whether the member's recorded space should be replaced by its present one. */
 bool absence_needs_record(const struct budget *b, unsigned member, const struct omap *map);

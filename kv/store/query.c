@@ -146,11 +146,11 @@ static int owed(const struct kv__store *st, const struct kv_op *op, struct kv__r
     return 0;
 }
 
-/* Without a limit, a mount reports one free inode for each free block. */
+/* Without a limit, a mount would report one free inode for each free block, which deleting empty files cannot raise. */
 static void limit_files(struct kv_statfs *s, uint64_t left)
 {
     uint64_t most = max_u64(s->used.files + s->used.dirs + left, 1);
-    if (s->limit.files ? most < s->limit.files : left < s->avail / DISK_BLOCK) s->limit.files = most;
+    if (!s->limit.files || most < s->limit.files) s->limit.files = most;
 }
 
 static int statfs_numbers(const struct kv__store *st, uint64_t ino, const struct kv_statfs *disk, struct kv__result *res)

@@ -6,6 +6,7 @@
  *   free them or rank them for compaction.
  * - `recent` holds, by ascending number, the LOG segments that recovery would scan or that still have whole entries.
  *   Truncation and checkpoints concern only these. A segment is reviewed when it leaves the list. */
+#include "raft/log/capacity.h"
 #include "raft/log/log_priv.h"
 
 /* Indexes this close share a run, which bounds the entries that compaction visits for each one that it moves. */
@@ -132,6 +133,16 @@ static void count_waste(struct seg_table *t, struct seg *s)
     t->waste += s->waste;
 }
 
+/* The next review may be many steps away, and df has to rise with the deletion. */
+void raft__seg_shrunk(struct log *log, struct seg *s)
+{
+    if (!s->waste || !raft__victim_worth(log, s, s->live)) return;
+    log->table.waste -= s->waste;
+    s->waste = 0;
+}
+
+uint64_t log_waste(const struct log *log) { return log->table.waste; }
+
 bool raft__table_review(struct log *log)
 {
     struct seg_table *t = &log->table;
@@ -161,6 +172,13 @@ uint64_t log_dead_bytes(const struct log *log)
         if (s->sealed && s->live < size / 4) dead += size - s->live;
     }
     return dead;
+}
+
+/* A full data directory adds nothing to the capacity while the stores have room. */
+uint64_t log_full_margin(struct log *log)
+{
+    bool is_deducted = !log_room(log) || log->room;
+    return is_deducted && log->space_at < log->w.margin_until ? log->cfg.segment_bytes : 0;
 }
 
 /* A full log has also used some of the space that log_room() keeps back. */

@@ -4,6 +4,7 @@
  * The state machine is called only at the end of a turn (turn_fired) or as the last act of a step, so it may call back
  * into the node at any time. A fatal error (the disk failed, the state digest differs) is reported once; afterwards the
  * node does nothing any more and the process is expected to stop. */
+#include "raft/log/capacity.h"
 #include "raft/node/node_priv.h"
 
 #include <stdio.h>
@@ -311,7 +312,7 @@ static void apply_one(struct node *n, const struct log_entry *e)
 /* Applies what is committed; false when it has to wait for the disk or for the loop's next turn. */
 static void apply_committed(struct node *n)
 {
-    uint64_t before = n->applied, bytes = 0, begun = clock_now(n->clock);
+    uint64_t before = n->applied, bytes = 0, begun = clock_now(n->clock), waste = log_waste(n->log);
     uint64_t limit = n->applied < n->commit ? node__decide(n).apply_to : 0, prepared = 0;
     while (n->applied < limit && !n->reload.busy && !n->dead) {
         struct log_entry e;
@@ -334,7 +335,7 @@ static void apply_committed(struct node *n)
     }
     if (n->applied == before) return;
     log_applied(n->log, n->applied);
-    node__report_growth(n);
+    node__report_changes(n, waste);
     struct raft_event ev = event(n, RAFT_EV_APPLIED);
     ev.index = n->applied;
     node__step(n, &ev);

@@ -1,4 +1,5 @@
 /* node_health.c - keeps the node's report current, and finds the conditions that make operations hang. */
+#include "raft/log/capacity.h"
 #include "raft/log/circulation.h"
 #include "raft/log/drop.h"
 #include "raft/node/node_priv.h"
@@ -46,6 +47,7 @@ static void report_space(struct node *n, const struct log_space *space)
     r->free_bytes = free_bytes(n);
     r->capacity = log_capacity(n->log);
     if (data_has_bands(n->data)) r->capacity -= min_u64(r->capacity, log_closed_to_moves(n->log));
+    r->full_margin = log_full_margin(n->log);
     r->foreign_bytes = space->foreign;
     r->crowded = !r->free_bytes && space->store_free >= n->cfg.log.segment_bytes;
     r->total_bytes = space->total;
@@ -118,15 +120,17 @@ void node_recheck_space(struct node *n)
     report_space(n, &space);
 }
 
-/* A burst of changes can outgrow the checkpoints' files long before the next periodic report. */
-void node__report_growth(struct node *n)
+/* Long before the next periodic report, a burst of changes can outgrow the checkpoints' files, and a cleaner can delete
+ * more files because df lacks the overhead of those that it has deleted. */
+void node__report_changes(struct node *n, uint64_t former_waste)
 {
     struct log_space space;
     bool has_grown = n->sm.bytes && log_state_takes_slack(n->log, n->sm.bytes(n->sm.arg));
+    bool has_freed = log_waste(n->log) < former_waste;
     node__sized(n);
-    if (!has_grown) return;
+    if (!has_grown && !has_freed) return;
     log_space(n->log, &space);
-    if (!space.state_limit && !n->report.state_limit) return;
+    if (!has_freed && !space.state_limit && !n->report.state_limit) return;
     report_space(n, &space);
     node__report_send(n);
 }

@@ -279,7 +279,8 @@ void node__snap_timeouts(struct node *n, uint64_t now);
 void node__data_init(struct node *n);
 
 /* node_health.c */
-void node__report_growth(struct node *n);               /* as node__sized(), and reports a limit at once */
+/* As node__sized(). It reports at once a limit, or that log_waste() has fallen. */
+void node__report_changes(struct node *n, uint64_t former_waste);
 void node__health_status(struct node *n, struct node_status *out);
 
 /* node_due.c */

@@ -23,7 +23,7 @@ static const size_t fields[] = {
     offsetof(struct node_report, obstacle),      offsetof(struct node_report, obstacle_disk),
     offsetof(struct node_report, exhausted),     offsetof(struct node_report, blocked),
     offsetof(struct node_report, lacks_bytes),   offsetof(struct node_report, state_limit),
-    offsetof(struct node_report, whole_index),
+    offsetof(struct node_report, whole_index),   offsetof(struct node_report, full_margin),
 };
 #define NFIELDS (sizeof fields / sizeof *fields)
 

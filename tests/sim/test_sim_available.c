@@ -125,13 +125,15 @@ static void detach(struct party *p)
 
 static uint64_t now_ms(void) { return sim_now(w.c->world) / NS_PER_MS; }
 
-static uint64_t df(void)
+static struct kv_statfs figures(void)
 {
     struct kv_statfs out;
     run((struct kv_op){.code = KV_VOLUME_STATFS, .ino = FS_ROOT_INO});
     REQUIRE(kv_statfs_decode(buf_slice(&w.a.reply), &out) == 0);
-    return out.avail;
+    return out;
 }
+
+static uint64_t df(void) { return figures().avail; }
 
 static const struct fs *leader_fs(void)
 {
@@ -531,6 +533,73 @@ static void dead_data_is_used_before_snapshots(uint64_t seed)
     end();
 }
 
+/* The deletions also free the log's overhead. The checkpoints shrink only later, which stays within the noise. */
+static void fast_deletions_show_at_once(uint64_t seed)
+{
+    unsigned files = 0;
+    begin(seed, __func__, copies_for(seed));
+    for (; df() > 2ULL * FILE_BYTES; sim_sleep(w.c, 500)) fill(create(name_of(files++)), FILE_BYTES);
+    for (unsigned file = 0; file < files; file++) {
+        df();
+        run(on_name(KV_UNLINK, name_of(file)));
+    }
+    assert_in_range(df(), w.empty - 2ULL * NOISE, w.empty + NOISE);
+    end();
+}
+
+/* A log that was full keeps one more segment back for three seconds. */
+static void the_margin_of_a_full_log_is_available(uint64_t seed)
+{
+    begin(seed, __func__, KV_COPIES_ALL);
+    for (unsigned i = 0; i < SERVERS; i++) sim_disk_capacity(w.c->servers[i].disk, 4ULL * SEGMENT);
+    sim_sleep(w.c, 3000);
+    REQUIRE(df() == 0);
+    for (unsigned i = 0; i < SERVERS; i++) sim_disk_capacity(w.c->servers[i].disk, DISK_BYTES);
+    sim_sleep(w.c, 1200);
+    uint64_t shown = df();
+    sim_sleep(w.c, 5000);
+    assert_in_range(df(), shown - SEGMENT / 2, shown + SEGMENT / 2);
+    end();
+}
+
+static uint64_t free_inodes(void)
+{
+    const struct kv_statfs now = figures();
+    REQUIRE(now.limit.files);
+    return now.limit.files - now.used.files - now.used.dirs;
+}
+
+static void limit_memory(uint64_t bytes)
+{
+    for (unsigned i = 0; i < SERVERS; i++) w.c->servers[i].memory_limit = bytes;
+    sim_sleep(w.c, 7000);
+}
+
+/* Otherwise a full disk would make a cleaner of inodes delete empty files in vain. */
+static void data_takes_no_inodes(uint64_t seed)
+{
+    begin(seed, __func__, KV_COPIES_AUTO);
+    limit_memory(1024ULL * MIB);
+    uint64_t file = create("all"), before = free_inodes();
+    run((struct kv_op){.code = KV_FALLOCATE, .ino = file, .len = df()});
+    assert_in_range(free_inodes(), before / 100 * 99, before);
+    end();
+}
+
+/* The last 256 removals may be missing from df. */
+static void deleting_empty_files_frees_inodes(uint64_t seed)
+{
+    enum { WANTED = 150 };
+    unsigned files = 0, deleted = 0;
+    begin(seed, __func__, KV_COPIES_AUTO);
+    limit_memory(MIB);
+    while (free_inodes() > 20) create(name_of(files++));
+    REQUIRE(files > 1000);
+    while (deleted < files && free_inodes() < WANTED) run(on_name(KV_UNLINK, name_of(deleted++)));
+    assert_in_range(deleted, WANTED - 20, 512);
+    end();
+}
+
 #define SCENARIO(name, seeds)                                                                                          \
     static void test_##name(void **state) { sim_seeds(1, seeds, name); }
 SCENARIO(follows_only_what_is_kept, 6)
@@ -544,6 +613,10 @@ SCENARIO(a_restart_forgets_no_capacity, 1)
 SCENARIO(data_disks_count_through_restarts, 3)
 SCENARIO(a_recorder_pauses_briefly, 3)
 SCENARIO(dead_data_is_used_before_snapshots, 1)
+SCENARIO(fast_deletions_show_at_once, 3)
+SCENARIO(the_margin_of_a_full_log_is_available, 1)
+SCENARIO(deleting_empty_files_frees_inodes, 1)
+SCENARIO(data_takes_no_inodes, 1)
 
 int main(void)
 {
@@ -559,6 +632,10 @@ int main(void)
         cmocka_unit_test(test_data_disks_count_through_restarts),
         cmocka_unit_test(test_a_recorder_pauses_briefly),
         cmocka_unit_test(test_dead_data_is_used_before_snapshots),
+        cmocka_unit_test(test_fast_deletions_show_at_once),
+        cmocka_unit_test(test_the_margin_of_a_full_log_is_available),
+        cmocka_unit_test(test_deleting_empty_files_frees_inodes),
+        cmocka_unit_test(test_data_takes_no_inodes),
     };
     cmocka_set_test_filter(getenv("QFS_ONLY"));
     return cmocka_run_group_tests(tests, NULL, NULL);

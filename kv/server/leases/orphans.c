@@ -21,8 +21,9 @@ struct kv__releases {
     uint64_t orphaned_bytes;               /* fs.local.orphaned_bytes when the mounts were last asked */
     uint64_t start_index;                  /* the end of the log when this node started, or 0 until that is known */
     uint64_t start_time;                   /* the cluster time when it had applied a later entry, or 0 */
-    uint64_t settled_bytes;                /* fs.local.orphaned_bytes when a statfs last stopped waiting */
-    uint64_t open_bytes;                   /* that mounts still hold although a statfs has waited for them */
+    uint64_t asked_weight;                 /* orphaned_weight() at that time */
+    uint64_t settled_weight;               /* and when a statfs last stopped waiting */
+    uint64_t open_weight;                  /* that mounts still hold although a statfs has waited for it */
     struct fs_abandoned *abandoned;        /* may be NULL */
     uint64_t abandoned_term, abandoned_at; /* when it was last used */
 };
@@ -107,10 +108,16 @@ void kv__orphans_prompt(struct kv__conn *c)
     kv__flow_sent(c);
 }
 
+static uint64_t orphaned_weight(const struct kv_server *s)
+{
+    return kv_removal_weight(s->store->fs.local.orphaned_bytes, s->store->fs.local.orphaned_files);
+}
+
 /* A mount of an older release cannot be asked. It counts as silent until its next round. */
 void kv__orphans_ask(struct kv_server *s)
 {
     s->releases->orphaned_bytes = s->store->fs.local.orphaned_bytes;
+    s->releases->asked_weight = orphaned_weight(s);
     list_for_each(link, &s->conns)
     {
         struct kv__conn *c = container_of(link, struct kv__conn, link);
@@ -131,17 +138,18 @@ bool kv__orphans_settling(const struct kv__conn *caller, bool overdue)
 {
     struct kv_server *s = caller->server;
     struct kv__releases *r = s->releases;
-    uint64_t orphaned = s->store->fs.local.orphaned_bytes;
-    bool has_news = orphaned - r->settled_bytes >= MIB;
-    if (!has_news && !r->open_bytes) return false;
-    if (has_news && orphaned != r->orphaned_bytes) kv__orphans_ask(s);
+    uint64_t orphaned = orphaned_weight(s);
+    bool has_news = orphaned - r->settled_weight >= MIB;
+    if (!has_news && !r->open_weight) return false;
+    if (has_news && orphaned != r->asked_weight) kv__orphans_ask(s);
     const struct kv__orphans orphans = kv__orphans_count(caller, 0);
-    r->open_bytes = min_u64(r->open_bytes, orphans.held.bytes);
+    uint64_t held = kv_removal_weight(orphans.held.bytes, orphans.held.files);
+    r->open_weight = min_u64(r->open_weight, held);
     if (!has_news) return false;
-    bool holds_more = orphans.uncounted || orphans.held.bytes - r->open_bytes >= MIB;
+    bool holds_more = orphans.uncounted || held - r->open_weight >= MIB;
     if (holds_more && !overdue) return true;
-    if (holds_more) r->open_bytes = orphans.held.bytes;
-    r->settled_bytes = orphaned;
+    if (holds_more) r->open_weight = held;
+    r->settled_weight = orphaned;
     return false;
 }
 

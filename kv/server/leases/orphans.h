@@ -33,8 +33,8 @@ struct kv__orphans kv__orphans_count(const struct kv__conn *caller, uint64_t acc
 void kv__orphans_ask(struct kv_server *s);
 /* Sends KV_FRAME_RELEASE_NOW, and never closes the connection. */
 void kv__orphans_prompt(struct kv__conn *c);
-/* Returns true if a statfs should wait, because mounts are about to release a megabyte or more. If it is `overdue`, the
- * files count as open instead, and no later call waits for them. */
+/* Returns true if a statfs should wait, because mounts are about to release a megabyte, by kv_removal_weight(). If it
+ * is `overdue`, the files count as open instead, and no later call waits for them. */
 bool kv__orphans_settling(const struct kv__conn *caller, bool overdue);
 /* Stores the space of the removed files that only silent or disconnected mounts keep (fs/data/abandoned.h). Returns
  * false while that count is incomplete. */
