@@ -19,7 +19,8 @@ struct walk {
     struct fs_view from, to;
     struct donor_index *donors;
     struct buf records;
-    uint64_t work, shared_bytes;
+    uint64_t work;
+    uint64_t shared_bytes; /* that a new index of donors might save */
     int err;
     struct inode before, after; /* of the current inode; the mode is 0 if that tree lacks it */
 };
@@ -193,7 +194,7 @@ static void describe_storage(struct walk *w, const struct extent *e, struct fs_r
         range->donor_off = range->off;
     } else if (w->delta->donors && fs__extent_is_shared(w->fs->map, e)) {
         if (w->donors) fs__donors_apply(w->donors, e, range);
-        w->shared_bytes += range->len;
+        if (!w->donors || (!range->donor && fs__donors_predate(w->donors, w->fs, e))) w->shared_bytes += range->len;
     }
 }
 
@@ -348,8 +349,8 @@ static int fill_page(struct walk *w)
     while (!must_stop(w) && delta->at.ino < FS_INO_END) advance_inode(w);
     while (!must_stop(w) && delta->at.ino == FS_INO_END) advance_volume(w);
     if (w->from.exhausted || w->to.exhausted) return -EAGAIN;
-    if (w->err || w->donors || w->shared_bytes < SHARED_BYTES_MIN) return w->err;
-    fs__donors_start(delta);
+    if (w->err || w->shared_bytes < SHARED_BYTES_MIN) return w->err;
+    fs__donors_start(delta, w->fs);
     return -EAGAIN;
 }
 

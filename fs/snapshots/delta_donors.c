@@ -7,6 +7,7 @@
 
 #include "fs/snapshots/delta_walk.h"
 #include "fs/data/payload.h"
+#include "fs/data/remnant.h"
 
 enum {
     INDEXES = 32,         /* more than there are standbys, so that their transfers do not displace each other */
@@ -24,6 +25,7 @@ struct donor {
 
 struct donor_index {
     uint64_t from, to;
+    uint64_t moved_index;    /* of the latest move before the first pass */
     struct omap *by_address; /* NULL if the index is unused */
     struct buf others;
     size_t pass;
@@ -70,12 +72,19 @@ struct donor_index *fs__donors_find(const struct fs_delta *delta)
     return NULL;
 }
 
-void fs__donors_start(const struct fs_delta *delta)
+void fs__donors_start(const struct fs_delta *delta, const struct fs *fs)
 {
-    struct donor_index *index = &delta->donors->indexes[delta->donors->started++ % INDEXES];
+    struct donor_index *index = fs__donors_find(delta);
+    if (!index) index = &delta->donors->indexes[delta->donors->started++ % INDEXES];
     forget(index);
     *index = (struct donor_index){.from = delta->from, .to = delta->to, .by_address = omap_new()};
+    index->moved_index = fs_remnants(fs).moved_index;
     put_bytes(&index->others, delta->others);
+}
+
+bool fs__donors_predate(const struct donor_index *index, const struct fs *fs, const struct extent *e)
+{
+    return e->loc.index > index->moved_index && e->loc.index <= fs_remnants(fs).moved_index;
 }
 
 /* ---- searching ---- */

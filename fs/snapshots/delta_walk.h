@@ -29,7 +29,10 @@ struct donor_index;
 bool fs__extent_is_shared(const struct omap *rows, const struct extent *e);
 /* Returns NULL unless fs__donors_start() was called for this delta. */
 struct donor_index *fs__donors_find(const struct fs_delta *delta);
-void fs__donors_start(const struct fs_delta *delta);
+/* Replaces the delta's index, if it has one. */
+void fs__donors_start(const struct fs_delta *delta, const struct fs *fs);
+/* Returns whether a move (fs/data/remnant.h) may have changed the extent's address since the index was started. */
+bool fs__donors_predate(const struct donor_index *index, const struct fs *fs, const struct extent *e);
 /* Does a bounded amount of work. Returns true if there was none left. */
 bool fs__donors_build(struct donor_index *index, const struct fs *fs);
 /* Makes a FS_RECORD_DATA for the bytes of `e` refer to a donor, if there is one. That may shorten the record. */

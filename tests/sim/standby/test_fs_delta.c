@@ -202,7 +202,7 @@ static void copy_or_abandon(struct trial *t)
                                    .donors = t->source->store->local.donors,
                                    .others = slice_of(&t->source->older, sizeof t->source->older)};
     mutate(t->source, &t->rng, prng_below(&t->rng, 60));
-    fs__donors_start(&delta);
+    fs__donors_start(&delta, t->source->fs);
     bool abandons = t->base && prng_chance(&t->rng, 30);
     transfer(t->standby, t->base, t->source, delta, &t->rng, abandons ? prng_below(&t->rng, 200) : UINT64_MAX);
     if (abandons) {

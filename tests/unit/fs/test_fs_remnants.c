@@ -3,6 +3,7 @@
 
 #include "fs/data/payload.h"
 #include "fs/data/remnant.h"
+#include "fs/snapshots/delta.h"
 #include "fs/snapshots/dry_run.h"
 #include "tests/unit/fs/world.h"
 #include "util/lz4_block.h"
@@ -349,6 +350,41 @@ static void test_a_deleted_neighbour_is_freed(void **state)
     world_free(w);
 }
 
+/* Continues the delta up to this inode, and returns the bytes of data that it sends. */
+static uint64_t send_until(const struct world *w, struct fs_delta *delta, uint64_t ino)
+{
+    struct buf records = {0};
+    uint64_t bytes = 0;
+    for (delta->until.ino = ino; fs_position_before(&delta->at, &delta->until);) {
+        const int err = fs_delta_page(&w->fs, delta, &records);
+        assert_true(err == 0 || err == -EAGAIN);
+        if (!err) bytes += delta->data_bytes;
+    }
+    buf_free(&records);
+    return bytes;
+}
+
+static void test_clones_that_move_during_a_transfer_are_sent_once(void **state)
+{
+    enum { KEPT = 512 * KIB };
+    static const uint8_t data[2 * KEPT] = {1};
+    struct world *w = new_world(true);
+    assert_int_equal(world_write(w, files[0], 0, data, sizeof data), 0);
+    striped_below = w->entries;
+    assert_int_equal(fs_setattr(&w->fs, &w->ctx, files[0], FS_SET_SIZE, &(struct fs_attr){.size = KEPT}, NULL), 0);
+    for (unsigned i = 1; i < FILES; i++)
+        assert_int_equal(fs_copy_range(&w->fs, &w->ctx, files[0], 0, files[i], 0, KEPT, NULL), KEPT);
+    toggle_snapshot(w, S("sent"));
+    struct fs_delta delta = {
+        .from = FS_DELTA_EMPTY, .to = w->fs.newest.id, .style = FS_DELTA_CHANGES, .donors = fs_donors_new()};
+    assert_int_equal(send_until(w, &delta, files[1]), KEPT);
+    finish_survey(&(struct mover){.world = w});
+    assert_true(fs_remnants(&w->fs).moved_index > 0);
+    assert_int_equal(send_until(w, &delta, FS_INO_END), 0);
+    fs_donors_free(delta.donors);
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -359,6 +395,7 @@ int main(void)
         cmocka_unit_test(test_very_many_clones_take_several_moves),
         cmocka_unit_test(test_a_write_and_a_clone_overtake_the_survey),
         cmocka_unit_test(test_a_deleted_neighbour_is_freed),
+        cmocka_unit_test(test_clones_that_move_during_a_transfer_are_sent_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
