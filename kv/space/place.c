@@ -421,6 +421,12 @@ void kv__place_data_added(struct kv__place *pl, uint64_t bytes)
     pl->idle_ticks = 0;
 }
 
+void kv__place_data_awaited(struct kv__place *pl)
+{
+    pl->idle_ticks = IDLE_TICKS;
+    wake(pl);
+}
+
 void kv__place_data_died(struct kv__place *pl) { pl->has_deaths = true; }
 
 void kv__place_finished(struct kv__place *pl, enum kv_code code)

@@ -35,6 +35,8 @@ void kv__place_band_changed(struct kv__place *pl, uint64_t last);
 void kv__place_claimed(struct kv__place *pl, uint64_t member, const struct band_claim *claim);
 void kv__place_data_added(struct kv__place *pl, uint64_t bytes);
 void kv__place_data_died(struct kv__place *pl);
+/* A writer pauses until its data has been placed, so the open range counts as idle at once. */
+void kv__place_data_awaited(struct kv__place *pl);
 /* An operation that the leader proposed by itself was applied or lost. */
 void kv__place_finished(struct kv__place *pl, enum kv_code code);
 

@@ -277,10 +277,8 @@ static void regain_when_full(uint32_t percent)
     const uint64_t size = w.size, punched = size * percent / 100;
     assert_true(size > (uint64_t)SERVERS * DISK_BYTES / COPIES);
     punch(percent);
-    if (percent > 50) { /* These writes wait for their space. */
-        assert_true(df() > punched / 3);
-        append(df() / 10 * 9);
-    }
+    assert_true(df() > punched / (percent > 50 ? 3 : 4));
+    append(df() / 10 * 9); /* These writes wait for their space. */
     AWAIT(fs_remnants(&state()->fs).bytes < punched / 4);
     fill();
     assert_true(w.size - size > punched / 10 * 8);
@@ -290,6 +288,15 @@ static void regain_when_full(uint32_t percent)
 static void test_a_full_cluster_regains_large_holes(void **unused) { regain_when_full(70); }
 
 static void test_a_full_cluster_regains_small_holes(void **unused) { regain_when_full(20); }
+
+static void test_a_large_write_waits_for_many_moves(void **unused)
+{
+    code_after(WEEK_S);
+    fill();
+    punch(20);
+    assert_true(df() > MIB);
+    assert_int_equal(write_at(w.size, MIB / 2), 0);
+}
 
 static void test_df_offers_no_moved_data_that_a_snapshot_protects(void **unused)
 {
@@ -320,6 +327,7 @@ int main(void)
         STORY(no_move_takes_more_space_for_a_week),
         STORY(a_full_cluster_regains_large_holes),
         STORY(a_full_cluster_regains_small_holes),
+        STORY(a_large_write_waits_for_many_moves),
         STORY(df_offers_no_moved_data_that_a_snapshot_protects),
     };
     cmocka_set_test_filter(getenv("QFS_ONLY"));

@@ -37,6 +37,7 @@ struct kv__reclaim {
     uint64_t awaited_bytes;        /* of a move that the logs could not take */
     bool is_moving, is_growing;
     uint64_t started;
+    uint64_t coding_until; /* The survey waits until then for the code of the growing moves. */
     struct buf plan;
     struct kv__rewrite rewrite;
 };
@@ -59,12 +60,18 @@ static bool grows(const struct band *b, struct fs_remnant_range range)
     return (range.len - range.unused) * copies * k > (uint64_t)range.len * b->keepers.n;
 }
 
+static bool is_too_far_ahead(const struct kv__reclaim *r)
+{
+    const uint64_t avail = kv__space_statfs(r->server).avail;
+    return r->ahead >= max_u64(AHEAD_SEGMENTS * node_room_step(r->server->node), avail / AHEAD_SHARE);
+}
+
 static bool may_grow(const struct kv__reclaim *r)
 {
     const struct kv_parity parity = kv__copies_load(r->server->store->map).parity;
     const struct kv_statfs df = kv__space_statfs(r->server);
     if (!parity.on || (parity.after_s > PROMPT_S && df.avail >= df.total / SHORT_SHARE)) return false;
-    return r->ahead < max_u64(AHEAD_SEGMENTS * node_room_step(r->server->node), df.avail / AHEAD_SHARE);
+    return !is_too_far_ahead(r);
 }
 
 static bool is_slight(struct fs_remnant_range range) { return range.unused < range.len / SLIGHT_SHARE; }
@@ -87,7 +94,7 @@ static bool wants(void *reclaim, struct fs_remnant_range range)
 
 static bool logs_take(struct kv_server *s, uint64_t bytes)
 {
-    bytes += kv__flow_bytes(s);
+    bytes += kv__flow_load(s)->writes_bytes; /* This leaves out the changes that wait for the space of the move. */
     if (kv__place_balance(s->place).placing) return kv__place_pace(s->place, bytes) == 0;
     return !shortage_refuses(node_gross_room(s->node), bytes + kv__space_credit(s));
 }
@@ -98,6 +105,22 @@ static uint64_t uncoded_between(const struct kv__store *st, uint64_t after, uint
     for (struct band b = {.last = after}; b.last < last && kv__band_from(st->map, b.last + 1, &b);)
         bytes += b.kept_code.k ? 0 : kv__band_bytes(st, &b);
     return bytes;
+}
+
+static void follow_coding(struct kv__reclaim *r)
+{
+    const struct kv__store *st = r->server->store;
+    if (r->ahead && !r->is_moving)
+        r->ahead = min_u64(r->ahead, uncoded_between(st, r->ahead_after, fs_remnants(&st->fs).moved_index));
+}
+
+/* Skipping the ranges instead would cost a whole survey for every few moves. */
+static bool await_coding(struct kv__reclaim *r)
+{
+    follow_coding(r);
+    if (!kv__reclaim_is_advancing(r) || !is_too_far_ahead(r)) return false;
+    kv__place_data_awaited(r->server->place);
+    return true;
 }
 
 /* ---- moving ---- */
@@ -116,7 +139,10 @@ static void propose(struct kv__rewrite *rewrite, const struct kv_op *op)
         return;
     }
     if (!r->ahead) r->ahead_after = r->server->store->local.applied;
-    if (r->is_growing) r->ahead += op->data.n;
+    if (r->is_growing) {
+        r->ahead += op->data.n;
+        r->coding_until = clock_now(r->server->clock) + PROGRESS_NS;
+    }
     kv__propose_own(r->server, op);
 }
 
@@ -151,7 +177,7 @@ static void step(struct timer *timer)
     struct kv__reclaim *r = timer->arg;
     struct fs_remnant_range range;
     if (!r->survey || r->is_moving) return;
-    if (is_paused(r->server) || (r->awaited_bytes && !logs_take(r->server, r->awaited_bytes))) {
+    if (is_paused(r->server) || await_coding(r) || (r->awaited_bytes && !logs_take(r->server, r->awaited_bytes))) {
         continue_in(r, BLOCKED_NS);
         return;
     }
@@ -172,8 +198,7 @@ static void step(struct timer *timer)
 static void follow_changes(struct kv__reclaim *r, uint64_t now)
 {
     const struct fs_remnants remnants = fs_remnants(&r->server->store->fs);
-    if (r->ahead && !r->is_moving)
-        r->ahead = min_u64(r->ahead, uncoded_between(r->server->store, r->ahead_after, remnants.moved_index));
+    follow_coding(r);
     const bool can_grow = remnants.bytes && may_grow(r);
     if (remnants.bytes != r->seen.bytes || remnants.moved_index != r->seen.moved_index || can_grow > r->could_grow) {
         r->is_due = true;
@@ -216,6 +241,8 @@ bool kv__reclaim_may_free(const struct kv__reclaim *r, uint64_t bytes)
     return fs_remnants(&r->server->store->fs).bytes != r->seen.bytes ||
            clock_now(r->server->clock) - r->changed_at < PROGRESS_NS;
 }
+
+bool kv__reclaim_is_advancing(const struct kv__reclaim *r) { return clock_now(r->server->clock) < r->coding_until; }
 
 /* A move in progress ends by itself. */
 void kv__reclaim_reset(struct kv__reclaim *r)

@@ -32,5 +32,7 @@ uint64_t kv__reclaim_expected(const struct kv__reclaim *r);
 bool kv__reclaim_pending(const struct kv__reclaim *r);
 /* Returns whether a change that lacks so many bytes has reason to wait. */
 bool kv__reclaim_may_free(const struct kv__reclaim *r, uint64_t bytes);
+/* Returns whether a recent move frees its space only once it is coded. A change may have to wait for many of those. */
+bool kv__reclaim_is_advancing(const struct kv__reclaim *r);
 
 #endif
