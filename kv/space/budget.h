@@ -119,6 +119,7 @@ struct budget_balance {
     uint64_t log_room;                  /* what they can take once they have reused the space of dead data */
 
     /* budget_balance() leaves these to the caller. */
+    bool coding;         /* Parity is about to free space. */
     bool provisional;    /* Some member has not reported yet, as for a few seconds after a start. */
     uint64_t unreported; /* new data whose overhead the members may not have deducted from their capacity yet */
     struct budget_promises promised;

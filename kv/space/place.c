@@ -80,7 +80,9 @@ static void survey(struct kv__place *pl, struct plan *p)
     struct budget expected = p->budget;
     pl->lacks_sizes = !absence_ignore(&expected, pl->view->members, pl->env.store->map);
     pl->balance = balance_of(pl, &p->budget);
-    pl->balance.keeps_snapshots |= plan_frees_space(p);
+    const bool frees_space = plan_frees_space(p);
+    pl->balance.keeps_snapshots |= frees_space;
+    pl->balance.coding = frees_space && !(p->budget.eligible & ~p->budget.reachable);
     pl->lasting = balance_of(pl, &expected);
     /* Members report their progress only since 0.5.0. */
     if (pl->env.store->level >= LEVEL_0_5) plan_for_each(m, p->fetching) pl->view->members[m].fetching = true;

@@ -298,6 +298,14 @@ static void test_a_large_write_waits_for_many_moves(void **unused)
     assert_int_equal(write_at(w.size, MIB / 2), 0);
 }
 
+static void test_a_write_waits_for_coding(void **unused)
+{
+    run(kv_op_parity_set((struct kv_parity){0}));
+    fill();
+    code_after(0);
+    assert_int_equal(write_at(w.size, MIB / 2), 0);
+}
+
 static void test_df_offers_no_moved_data_that_a_snapshot_protects(void **unused)
 {
     struct buf schedule = {0};
@@ -328,6 +336,7 @@ int main(void)
         STORY(a_full_cluster_regains_large_holes),
         STORY(a_full_cluster_regains_small_holes),
         STORY(a_large_write_waits_for_many_moves),
+        STORY(a_write_waits_for_coding),
         STORY(df_offers_no_moved_data_that_a_snapshot_protects),
     };
     cmocka_set_test_filter(getenv("QFS_ONLY"));

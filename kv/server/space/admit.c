@@ -245,7 +245,8 @@ static int admit_to_disks(struct applicant *a)
     /* The deletion of a snapshot starts the wait again, or it could be in vain for a change that has waited long. */
     bool patient = time_waited(a) < REUSE_NS || a->now < kv__snapshots_reclaim_until(s);
     bool has_room = lack.has_margin && may_expire && !balance.placing;
-    bool moves = kv__reclaim_may_free(kv__defrag_reclaim(s), useful), frees = moves || fs_unswept(fs);
+    bool moves = kv__reclaim_may_free(kv__defrag_reclaim(s), useful);
+    bool frees = moves || balance.coding || fs_unswept(fs);
     patient |= moves && kv__reclaim_is_advancing(kv__defrag_reclaim(s));
     bool reuses = (died >= useful || has_room || frees) && patient;
     if (!releases && !reuses && !snapshots) return -ENOSPC;
