@@ -40,9 +40,11 @@ expect 0 '^2 snapshots' with_restic "restic snapshots --host laptop"
 
 say "a night without the bucket fails, and leaves no snapshot"
 mv provider/backups away
+sleep 1 # The server caches its directories for that long.
 expect 1 'config file' on 1 "$WORK/nightly"
 is_clean
 mv away provider/backups
+sleep 1
 
 say "a second run leaves a running one alone, and a killed one does not block the next"
 mkdir slow
