@@ -165,7 +165,7 @@ revokes the machine, and deletes its identities and settings. The data directory
 It changes nothing if the cluster would lose its majority, or if the data cannot move.
 
 *--force*
-	Leave even if the mount is in use or keeps refused pages, the cluster cannot be reached, this is its last node, or
+	Leave even if a mount is in use or keeps refused pages, the cluster cannot be reached, this is its last node, or
 	its data cannot move. The command lists the files whose only copy is here.
 
 *--dry-run*

@@ -336,9 +336,8 @@ static int add_quickstat(const struct machine *m)
 static int unmount(const struct machine *m, bool force)
 {
     char record[PATH_MAX];
-    if (m->no_mount) return EXIT_OK;
-    if (mount_is_at(m->mount) && force) umount2(m->mount, MNT_FORCE | MNT_DETACH | UMOUNT_NOFOLLOW);
-    if (mount_is_at(m->mount) && umount2(m->mount, UMOUNT_NOFOLLOW) != 0)
+    if (!m->no_mount && mount_is_at(m->mount) && force) umount2(m->mount, MNT_FORCE | MNT_DETACH | UMOUNT_NOFOLLOW);
+    if (!m->no_mount && mount_is_at(m->mount) && umount2(m->mount, UMOUNT_NOFOLLOW) != 0)
         return fail(EXIT_FAILED, "cannot unmount %s: %s; stop the programs that use it, or use --force", m->mount,
                     err_text(-errno));
     int code = EXIT_OK;
@@ -425,7 +424,7 @@ static int suspend(struct machine *m, bool force)
                m->node.id, m->data, m->node.id);
     int code = machine_save(m, m->stage);
     if (!code) code = save_block();
-    if (!code) code = unmount(m, force);
+    if (!code && !m->no_mount) code = unmount(m, force);
     if (!code) code = deactivate(m);
     if (!code && !m->no_mount) rmdir(m->mount);
     return code;

@@ -67,7 +67,8 @@ static int unmount_once(struct unmounting *u)
     if (u->attempted) return u->code;
     u->attempted = true;
     u->was_mounted = !u->m->no_mount && mount_is_at(host_mount_point(u->m).text);
-    if (u->m->stage >= STAGE_MEMBER) u->code = u->force ? host_of(u->m)->unmount(u->m, true) : unmount_if_unused(u->m);
+    if (u->m->stage >= STAGE_MEMBER)
+        u->code = u->force ? host_of(u->m)->unmount(u->m, true) : unmount_all_if_unused(u->m);
     return u->code;
 }
 
@@ -153,6 +154,7 @@ int setup_leave(const char *dir, bool force, bool dry_run)
         code = preview(&m, force);
     else if (!code && m.stage != STAGE_LEFT)
         code = leave(&m, force);
+    if (!code && dry_run && !force && m.stage >= STAGE_MEMBER && m.stage < STAGE_LEAVING) code = unmount_check_all(&m);
     close(lock);
     if (dry_run) return code;
     if (!code) printf("left the cluster%s%s\n", m.node.id ? "; the data stays in " : "", m.node.id ? m.data : "");

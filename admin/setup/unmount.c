@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "admin/client/host/mount_record.h"
+#include "admin/client/host/mount_table.h"
 #include "admin/client/host/proc.h"
 #include "admin/setup/host.h"
 #include "mount/mount.h"
@@ -89,16 +90,20 @@ static int detach(char *point)
                 point, err_text(err));
 }
 
+static int refuse_if_used(const struct machine *m, const char *point, dev_t device)
+{
+    int code = refuse_user(point, "", proc_find_user(device, find_server(m, device)));
+    if (!code) code = refuse_bind_mounts(point, device);
+    return code ? code : refuse_user(point, "the container of ", proc_find_container(point, device));
+}
+
 int unmount_check(const struct machine *m)
 {
-    if (m->no_mount) return EXIT_OK;
+    int code = unmount_check_detached(m, UNMOUNT_ANY_SERVER);
+    if (code || m->no_mount) return code;
     struct machine_path point = host_mount_point(m);
     dev_t device = mount_device(point.text);
-    int code = unmount_check_detached(m, UNMOUNT_ANY_SERVER);
-    if (code || !device) return code;
-    code = refuse_user(point.text, "", proc_find_user(device, find_server(m, device)));
-    if (!code) code = refuse_bind_mounts(point.text, device);
-    return code ? code : refuse_user(point.text, "the container of ", proc_find_container(point.text, device));
+    return device ? refuse_if_used(m, point.text, device) : EXIT_OK;
 }
 
 int unmount_if_unused(const struct machine *m)
@@ -107,4 +112,52 @@ int unmount_if_unused(const struct machine *m)
     int code = unmount_check(m);
     if (!code && !m->no_mount && mount_device(point.text)) code = detach(point.text);
     return code ? code : host_of(m)->unmount(m, false);
+}
+
+struct further_mounts {
+    const struct machine *m;
+    struct cluster cluster;
+    struct buf list;
+};
+
+static void add_if_further(void *further_mounts, const struct mount_entry *mount)
+{
+    struct further_mounts *f = further_mounts;
+    struct cluster source;
+    if (!f->m->no_mount && mount->device == mount_device(host_mount_point(f->m).text)) return;
+    if (cluster_read(mount->source, &source) == 0 && strcmp(source.dir, f->cluster.dir) == 0)
+        buf_append(&f->list, mount, sizeof *mount);
+}
+
+/* Returns a mount_entry for each further mount, for the caller to free. */
+static struct buf list_further(const struct machine *m)
+{
+    struct further_mounts f = {.m = m};
+    if (cluster_load(m->dir, &f.cluster) == 0) mount_table_each(add_if_further, &f);
+    return f.list;
+}
+
+int unmount_check_all(const struct machine *m)
+{
+    struct buf list = list_further(m);
+    const struct mount_entry *mounts = (const void *)list.p;
+    int code = unmount_check(m);
+    for (size_t i = 0; !code && i < list.n / sizeof *mounts; i++)
+        code = refuse_if_used(m, mounts[i].point, mounts[i].device);
+    buf_free(&list);
+    return code;
+}
+
+int unmount_all_if_unused(const struct machine *m)
+{
+    struct buf list = list_further(m);
+    struct mount_entry *mounts = (void *)list.p;
+    int code = unmount_check_all(m);
+    for (size_t i = list.n / sizeof *mounts; !code && i > 0; i--) {
+        char *point = mounts[i - 1].point;
+        code = detach(point);
+        if (!code) printf("unmounted %s%s\n", point, mount_table_in_fstab(point) ? "; remove it from /etc/fstab" : "");
+    }
+    buf_free(&list);
+    return code ? code : unmount_if_unused(m);
 }

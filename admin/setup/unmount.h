@@ -8,6 +8,9 @@
 int unmount_if_unused(const struct machine *m);
 /* Refuses as that function would, as far as this is known without unmounting. */
 int unmount_check(const struct machine *m);
+/* These two also cover the further mounts of the machine's directory, which need its identity. */
+int unmount_all_if_unused(const struct machine *m);
+int unmount_check_all(const struct machine *m);
 #define UNMOUNT_ANY_SERVER (-1)
 /* Refuses if this mount process was unmounted lazily, and programs still use it. */
 int unmount_check_detached(const struct machine *m, pid_t server);

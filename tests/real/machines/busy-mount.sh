@@ -81,10 +81,25 @@ end_service
 say "leave needs --force under an open file"
 exec 5>>m2/mnt/join
 expect 1 "in use by .* \(pid $$\)" q leave --dir m2 5>&-
+expect 1 "in use by" q leave --dir m2 --dry-run 5>&-
+q leave --dir m2 --dry-run --force >/dev/null 5>&-
 echo last >&5
 expect 0 "left the cluster" q leave --dir m2 --force 5>&-
 exec 5>&-
 expect 0 "^last$" cat m1/mnt/join
+
+say "leave keeps a further mount that is in use, and stores the changes of an idle one"
+q join "$(q token create -C m1 --role read-write)" --dir m3 >/dev/null
+mkdir further
+q mount -o writeback "$WORK/m3:/part" further
+exec 5>further/file
+expect 1 "further is in use by .* \(pid $$\)" q leave --dir m3 5>&-
+mountpoint -q m3/mnt
+echo unsent >&5
+exec 5>&-
+expect 0 "unmounted $WORK/further" q leave --dir m3
+expect 32 "not a mountpoint" mountpoint further
+expect 0 "^unsent$" cat m1/mnt/part/file
 
 say "a program in a container prevents --no-mount"
 unshare --mount --propagation private sh -c 'cd m1/mnt && touch started && exec sleep 600' &
