@@ -134,7 +134,7 @@ Unmount with *umount*(8), or as an ordinary user with *fusermount3 -u*. During a
 	The mount stores these replies in the folder last-known of a directory made with *--dir*, and otherwise in
 	/var/cache/quorumfs, or for an ordinary user in ~/.cache/quorumfs. The files may be deleted.
 
-	The default is *noquickstat*, but *quorumfs init* and *join* set *quickstat*. A remount can change it.
+	The default is *noquickstat*, but *quorumfs init* and *join* set *quickstat*.
 
 *norestart*, *restart*
 	Whether a new process takes over if the background process is killed or crashes. The default

@@ -105,7 +105,7 @@ A _JOB_ is a job directory, the job's output path, or its id.
 	Print the plan without running it.
 
 *--json*
-	Print progress and the result as JSON lines.
+	Print progress and the result as JSON lines. *quorumfs*(1) covers names that are not UTF-8.
 
 # RESOURCE OPTIONS
 
@@ -299,7 +299,7 @@ conversion or contain pairs are split only by *--split-size auto*. *--task-recor
 converted file that needs several tasks.
 
 In a job with many files, small ones share a map task. The mapper still starts once for each file and sees that
-file's name. A smaller *--split-size* gives more tasks.
+file's name.
 
 ## Tasks that fit the workers
 
@@ -440,8 +440,8 @@ counts excluded\_files, and for an update unchanged\_files and deleted\_inputs. 
 over the job, the old one exits with 1.
 
 The events done and stage\_done have the idle share of the workers' time in map\_idle and reduce\_idle, and any advice in
-idle\_advice. On several hosts, local\_share is the share of the input that was read on a host that keeps it. A name that is
-not UTF-8 also appears in a field with the suffix \_base64. With *--growing*, they count unfinished\_bytes and appended\_bytes.
+idle\_advice. On several hosts, local\_share is the share of the input that was read on a host that keeps it. With
+*--growing*, they count unfinished\_bytes and appended\_bytes.
 
 Errors that retries overcome appear only with *--json*; the last line names their hosts.
 

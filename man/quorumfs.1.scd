@@ -37,7 +37,7 @@ units are binary, so 10G, 10g, 10GB, 10Gi and 10GiB are the same.
 
 *--json*
 	Print one JSON object. Most commands that report something have this option. *snapshot diff* prints one object on
-	each line. In *du* and *locks*, a name that is not UTF-8 is in a field with the suffix *\_base64*.
+	each line. In *du*, *locks* and *mr*, a name that is not UTF-8 is in a field with the suffix *\_base64*.
 
 *--timeout* _TIME_
 	How long *token*, *copies*, *parity*, *compression*, *quota*, *volume*, *snapshot*, *undelete* and *du* wait for the
@@ -63,8 +63,7 @@ the installed systemd services. It never overwrites a cluster. Repeat it after a
 	Where the other machines reach this one. The default is the address of the default route, with port 7100.
 
 *--data* _DIR_
-	The node's data directory, which must be empty. The default is /var/lib/quorumfs. With *--dir*,
-	it is inside that directory.
+	The node's data directory, which must be empty. The default is /var/lib/quorumfs.
 
 *--store* _DIR_
 	Also keep file data in this empty directory, on another disk. Repeat the option for each disk. *join* also
@@ -188,7 +187,7 @@ It changes nothing if the cluster would lose its majority, or if the data cannot
 
 *service suspend* [*--force*]
 	Unmount, stop the node, and keep both from starting at boot. The machine stays a member.
-	Removing the package does this. The command refuses while programs use the mount, or while a mount
+	The command refuses while programs use the mount, or while a mount
 	keeps pages that the cluster has refused. With *--force*, the mount loses its unsaved data.
 
 *service resume*
@@ -283,7 +282,7 @@ reloads its identity.
 	Members of a running cluster. The node waits for *member add*.
 
 *--witness*
-	Vote, but keep file data only until the other members have it.
+	As for *join*.
 
 *--advertise* _ADDR_
 	With *--join*: tell the members that this node has moved to _ADDR_, and look for them also at the
@@ -755,15 +754,14 @@ A confined identity can use *--replace* only with *--dry-run*.
 *--from-survivor* _DIR_
 	Read the data directory of a stopped node instead of a cluster; see LAST-DISK.md. Repeat the option for each
 	survivor. Without *--path* and *--snapshot*, the command also checks the data of the snapshots. It cannot be
-	combined with *--since*. If the data has parity, a single _DIR_ with the archive /dev/null checks only that
-	node's share.
+	combined with *--since*.
 
 *--store* _DIR_
 	With *--from-survivor*, a data disk that is not at its recorded path, or whose own data directory is lost. Repeat
 	the option for each disk.
 
 *--newest*
-	With *--from-survivor*, take the newest state of a member that was catching up, instead of its last complete one.
+	With *--from-survivor*, as for *recover*.
 
 *--verify*
 	Check the backup in _FILE_, without a cluster. Here - means standard input.
@@ -1011,10 +1009,10 @@ processes, files, all\_users
 
 *stats* _MOUNTPOINT_
 	Show a mount's operation rates and latencies, cache hit rate, leases, recalls and uncommitted
-	bytes. On a terminal, the display is updated every second until you press q.
+	bytes.
 
 *--once*
-	Print one table and exit.
+	As for *top*.
 
 The command also works during an outage. With *--json* it prints these fields once, counted since the mount
 process started:
@@ -1180,7 +1178,7 @@ The JSON object has *passed* and a list of *workloads*, each with *name*, *resul
 
 ## kv
 
-Reads, changes and watches files as keys, without a mount. See *quorumfs-kv*(1).
+See *quorumfs-kv*(1).
 
 ## mr
 
