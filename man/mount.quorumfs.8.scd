@@ -165,8 +165,8 @@ Unmount with *umount*(8), or as an ordinary user with *fusermount3 -u*. During a
 	open. *nodbguard* allows that on this mount. A write on either mount can then corrupt the database.
 
 *parallelwrites*, *noparallelwrites*
-	From Linux 6.9 on, O\_DIRECT writes to one file run in parallel by default. A program that maps the file at the same
-	time can then deadlock in the kernel. *noparallelwrites* prevents that, but each write waits for the previous one.
+	From Linux 6.9 on, O\_DIRECT writes to one file run in parallel by default. *noparallelwrites* makes them take
+	turns, which avoids a deadlock; see LIMITS.md.
 
 *cache*=_SIZE_
 	The memory limit of the mount's cache. The default is an eighth of the machine's memory or of

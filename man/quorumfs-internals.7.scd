@@ -123,8 +123,8 @@ pages, and any page through a read-only descriptor.
 	Both first have all mounts write back their dirty pages. A rollback then discards kept pages, and its undo snapshot
 	lacks them. *ok-to-stop* objects for the mount's machine, or for any member whose host name is unknown.
 
-*down*, *leave*, *service suspend*, *standby demote*
-	These refuse without *--force*. The first three check only this machine.
+*down*, *leave*, *service suspend*
+	These check only this machine for kept pages.
 
 *umount*
 	It succeeds, because FUSE cannot refuse it. The process stays until it has written the pages.

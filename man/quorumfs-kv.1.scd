@@ -86,8 +86,6 @@ Each node keeps the last 16 MiB of events in memory (about 250,000 with short ke
 it loaded its state. Renaming a directory with more than 4,096 keys, or as many other objects, below it
 also restarts this history.
 
-A watcher that reads nothing for 30 s is disconnected, and then resumes where it stopped.
-
 # HTTP GATEWAY
 
 HTTP-API.md describes the routes, sessions and limits of *kv serve*. Creating a missing volume needs the role admin.

@@ -257,8 +257,8 @@ lines and pairs of other programs are divided at TABs. The _TEXT_ of *--output-h
 one, and is otherwise a row of CSV.
 
 A cell that starts with =, +, - or @, apart from white space, gets an apostrophe in front, so that a spreadsheet
-shows it as text. Numbers are exempt, also with a percent, dollar, euro, pound or yen sign, and *--keep-formulas*
-exempts all cells. In a chain, only the last job adds apostrophes, and a job after CSV output reads CSV.
+shows it as text. Numbers are exempt, also with a percent, dollar, euro, pound or yen sign.
+In a chain, only the last job adds apostrophes, and a job after CSV output reads CSV.
 
 ## The account of rows
 

@@ -928,7 +928,7 @@ connection, add *--ca*.
 
 ## mount
 
-Mounts a cluster. See *mount.quorumfs*(8).
+See *mount.quorumfs*(8).
 
 ## du
 
@@ -1182,7 +1182,7 @@ See *quorumfs-kv*(1).
 
 ## mr
 
-Runs MapReduce jobs. See *quorumfs-mr*(1), *quorumfs-mr-tables*(1) and *quorumfs-mr-each*(1).
+See *quorumfs-mr*(1), *quorumfs-mr-tables*(1) and *quorumfs-mr-each*(1).
 
 ## sim
 
@@ -1217,8 +1217,7 @@ Runs MapReduce jobs. See *quorumfs-mr*(1), *quorumfs-mr-tables*(1) and *quorumfs
 	*lock --wait* did not get the lock in time.
 
 *7*
-	*backup --skip-damaged* wrote an archive that lacks some files, or *backup --verify* or *restore* has read one.
-	*backup --from-survivor* wrote an archive, but found damage.
+	An archive lacks some files (see *backup --skip-damaged*), or *backup --from-survivor* wrote an archive, but found damage.
 
 # SEE ALSO
 
