@@ -538,18 +538,18 @@ struct kv_statfs kv__place_df(struct kv__place *pl)
     return budget_df(&b);
 }
 
-static bool has_gained_capacity(struct kv__place *pl)
+static bool has_new_capacity(struct kv__place *pl)
 {
     for (const struct place_member *m = pl->view->members; m < pl->view->members + pl->view->input.nmembers; m++) {
         const struct node_report *report = node_member_report(node_of(pl), m->id);
-        if (m->reachable && report && report->capacity > m->report.capacity) return true;
+        if (m->reachable && report && report->capacity != m->report.capacity) return true;
     }
     return false;
 }
 
 struct budget_balance kv__place_lasting(struct kv__place *pl)
 {
-    if (pl->has_deaths || has_gained_capacity(pl) || pl->lacks_sizes) pl->surveyed = false;
+    if (pl->has_deaths || has_new_capacity(pl) || pl->lacks_sizes) pl->surveyed = false;
     const struct budget_balance present = kv__place_balance(pl);
     if (pl->env.store->level < LEVEL_0_4 || !pl->lasting.size) return present;
     struct budget_balance b = less_new_data(pl, pl->lasting);

@@ -1,6 +1,7 @@
 /* df on a mount falls only when something is written or capacity is given up, and all of its figure can be used.
  *
  * The test keeps its own list of the files and of what protects them, and compares that with the replies to statfs. */
+#include <fcntl.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -141,11 +142,12 @@ static const struct fs *leader_fs(void)
     return &w.c->servers[sim_leader(w.c)].kv->store->fs;
 }
 
-static void begin_with(uint64_t seed, const char *title, uint32_t copies, unsigned stores)
+static void begin_with(uint64_t seed, const char *title, uint32_t copies, unsigned stores, uint32_t segment)
 {
     struct sim_options o = scene_options(seed, title);
     o.n = o.members = SERVERS;
-    o.node.log.segment_bytes = SEGMENT;
+    o.node.log.segment_bytes = segment;
+    if (segment > SEGMENT) o.node.log.tight_bytes = segment / 4; /* Compaction then starts late, as on a large disk. */
     w = (typeof(w)){.c = sim_cluster_new(&o)};
     prng_seed(&w.rng, seed);
     for (struct sim_server *s = w.c->servers; s < w.c->servers + SERVERS; s++) {
@@ -163,7 +165,7 @@ static void begin_with(uint64_t seed, const char *title, uint32_t copies, unsign
     REQUIRE(w.empty > DISK_BYTES / 4 * 3);
 }
 
-static void begin(uint64_t seed, const char *title, uint32_t copies) { begin_with(seed, title, copies, 0); }
+static void begin(uint64_t seed, const char *title, uint32_t copies) { begin_with(seed, title, copies, 0, SEGMENT); }
 
 static void end(void)
 {
@@ -474,7 +476,7 @@ static void a_restart_forgets_no_capacity(uint64_t seed)
 
 static void data_disks_count_through_restarts(uint64_t seed)
 {
-    begin_with(seed, __func__, copies_for(seed), 2);
+    begin_with(seed, __func__, copies_for(seed), 2, SEGMENT);
     add_files(4);
     restart_leader();
     restart_any();
@@ -525,7 +527,7 @@ static void dead_data_is_used_before_snapshots(uint64_t seed)
     assert_int_equal(w.a.status, -ENOSPC);
     run(kv_op_snapshot_unhold(id));
     sim_sleep(w.c, 5000);
-    for (unsigned i = 0; i < SERVERS; i++) sim_disk_slow(w.c->servers[i].disk, 500);
+    for (unsigned i = 0; i < SERVERS; i++) sim_disk_slow(w.c->servers[i].disk, 700);
     run(on_name(KV_UNLINK, "large"));
     uint64_t longest_ms = fill(create("next"), FILE_BYTES);
     REQUIRE(fs_snapshot_totals(leader_fs()).retained == 2ULL * FILE_BYTES);
@@ -538,12 +540,46 @@ static void fast_deletions_show_at_once(uint64_t seed)
 {
     unsigned files = 0;
     begin(seed, __func__, copies_for(seed));
-    for (; df() > 2ULL * FILE_BYTES; sim_sleep(w.c, 500)) fill(create(name_of(files++)), FILE_BYTES);
+    while (df() > 2ULL * FILE_BYTES) fill(create(name_of(files++)), FILE_BYTES);
     for (unsigned file = 0; file < files; file++) {
         df();
         run(on_name(KV_UNLINK, name_of(file)));
     }
     assert_in_range(df(), w.empty - 2ULL * NOISE, w.empty + NOISE);
+    end();
+}
+
+/* A follower's report of a deletion can arrive after the survey that the deletion has caused. */
+static void a_late_report_shows_at_once(uint64_t seed)
+{
+    begin(seed, __func__, KV_COPIES_ALL);
+    for (uint64_t gain = 4ULL * MIB; gain <= 12ULL * MIB; gain += 4ULL * MIB) {
+        for (unsigned i = 0; i < SERVERS; i++) sim_disk_capacity(w.c->servers[i].disk, DISK_BYTES + gain);
+        sim_sleep(w.c, 200);
+        for (unsigned i = 0; i < SERVERS; i++) node_check_space(w.c->servers[i].kv->node);
+        sim_sleep(w.c, 20);
+        assert_in_range(df(), w.empty + gain / 10 * 8, w.empty + gain);
+    }
+    end();
+}
+
+/* The holes are too small for compaction until the logs are full, and too old to count as recent deletions.
+ * Compaction cannot pack smaller segments as tightly as df assumes. */
+static void a_fast_writer_waits_for_compaction(uint64_t seed)
+{
+    enum { STRIDE = 8 * WRITE_BYTES, OLD_BYTES = 18 * FILE_BYTES };
+    begin_with(seed, __func__, seed % 2 ? KV_COPIES_AUTO : KV_COPIES_ALL, 0, 4 * SEGMENT);
+    struct kv_op punch = {.code = KV_FALLOCATE,
+                          .flags = FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
+                          .ino = create("old"),
+                          .len = WRITE_BYTES};
+    fill(punch.ino, OLD_BYTES);
+    for (; punch.off < OLD_BYTES; punch.off += STRIDE) run(punch);
+    sim_sleep(w.c, 15000);
+    uint64_t longest_ms = 0;
+    for (unsigned file = 0; df() >= FILE_BYTES / 2; file++)
+        longest_ms = max_u64(longest_ms, fill(create(name_of(file)), FILE_BYTES / 2));
+    assert_in_range(longest_ms, 20, 5000);
     end();
 }
 
@@ -614,6 +650,8 @@ SCENARIO(data_disks_count_through_restarts, 3)
 SCENARIO(a_recorder_pauses_briefly, 3)
 SCENARIO(dead_data_is_used_before_snapshots, 1)
 SCENARIO(fast_deletions_show_at_once, 3)
+SCENARIO(a_late_report_shows_at_once, 1)
+SCENARIO(a_fast_writer_waits_for_compaction, 6)
 SCENARIO(the_margin_of_a_full_log_is_available, 1)
 SCENARIO(deleting_empty_files_frees_inodes, 1)
 SCENARIO(data_takes_no_inodes, 1)
@@ -633,6 +671,8 @@ int main(void)
         cmocka_unit_test(test_a_recorder_pauses_briefly),
         cmocka_unit_test(test_dead_data_is_used_before_snapshots),
         cmocka_unit_test(test_fast_deletions_show_at_once),
+        cmocka_unit_test(test_a_late_report_shows_at_once),
+        cmocka_unit_test(test_a_fast_writer_waits_for_compaction),
         cmocka_unit_test(test_the_margin_of_a_full_log_is_available),
         cmocka_unit_test(test_deleting_empty_files_frees_inodes),
         cmocka_unit_test(test_data_takes_no_inodes),

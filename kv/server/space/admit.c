@@ -244,7 +244,7 @@ static int admit_to_disks(struct applicant *a)
     bool snapshots = (may_expire || balance.provisional) && kv__snapshots_may_help(s);
     /* The deletion of a snapshot starts the wait again, or it could be in vain for a change that has waited long. */
     bool patient = time_waited(a) < REUSE_NS || a->now < kv__snapshots_reclaim_until(s);
-    bool has_room = lack.has_margin && may_expire && !balance.placing;
+    bool has_room = lack.may_fit && may_expire && !balance.placing;
     bool moves = kv__reclaim_may_free(kv__defrag_reclaim(s), useful);
     bool frees = moves || balance.coding || fs_unswept(fs);
     patient |= moves && kv__reclaim_is_advancing(kv__defrag_reclaim(s));

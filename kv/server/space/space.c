@@ -78,13 +78,32 @@ static bool fits(struct kv_server *s, const struct budget_balance *b, const stru
            logs_take(s, b, bytes);
 }
 
+static bool some_log_compacts(struct kv_server *s)
+{
+    struct raft_member members[RAFT_PEERS_MAX];
+    for (uint32_t i = 0, n = node_members(s->node, members); i < n; i++) {
+        const struct node_report *report = node_member_report(s->node, members[i].id);
+        if (report && report->reclaiming) return true;
+    }
+    return false;
+}
+
+/* Like df, this counts only the overhead that has been reported. The margin prevents waits for space that no
+ * compaction will free, so it is not needed while one runs. */
+static bool may_fit(struct kv_server *s, struct budget_balance b, uint64_t bytes, uint64_t reserves)
+{
+    b.unreported = 0;
+    return budget_has_margin(&b, bytes, reserves) || (!budget_shortfall(&b, bytes, reserves) && some_log_compacts(s));
+}
+
 struct kv__space_lack kv__space_lack(struct kv_server *s, const struct kv_op *op)
 {
     enum { HEADER_BYTES = 128 }; /* an estimate */
     struct budget_balance b = kv__place_balance(s->place);
     uint64_t reserves = bytes_to_reserve(&s->store->fs, op), bytes = HEADER_BYTES + op->data.n;
     struct kv__space_lack lack = {.bytes = budget_shortfall(&b, op->data.n, reserves),
-                                  .has_margin = budget_has_margin(&b, bytes, reserves)};
+                                  .has_margin = budget_has_margin(&b, bytes, reserves),
+                                  .may_fit = may_fit(s, b, bytes, reserves)};
     if (!b.promised.credit || fits(s, &b, op, bytes)) return lack;
     b.promised.credit = 0;
     lack.only_credit = fits(s, &b, op, bytes);

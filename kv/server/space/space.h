@@ -24,6 +24,7 @@ struct kv__space_lack {
     uint64_t bytes;   /* how much more free space it needs, not counting the changes in flight */
     bool only_credit; /* It would fit if the write-back credit were returned. */
     bool has_margin;  /* see budget_has_margin() */
+    bool may_fit;     /* Compaction is likely to make room for it. */
 };
 struct kv__space_lack kv__space_lack(struct kv_server *s, const struct kv_op *op);
 
