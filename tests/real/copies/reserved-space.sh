@@ -24,7 +24,9 @@ no_space fallocate -l 1T "$M/huge"
 
 say "closing an unnamed file releases its reservation"
 python3 -c 'import os, sys
-os.posix_fallocate(os.open(sys.argv[1], os.O_TMPFILE | os.O_RDWR), 0, 1 << 20)
+file = os.open(sys.argv[1], os.O_TMPFILE | os.O_RDWR)
+os.posix_fallocate(file, 0, 1 << 20)
+os.fsync(file)
 space = os.statvfs(sys.argv[1])
 assert (space.f_blocks - space.f_bfree) * space.f_frsize == 1 << 20' "$M"
 until_ok 30 uses 0
