@@ -48,7 +48,7 @@ static void earlier_levels(void **state)
 static void runs_with_entries(void **state)
 {
     if (getenv("QFS_SEED")) return;
-    for (unsigned long long seed = SIM_ENTRY_SEEDS + 1; seed < SIM_ENTRY_SEEDS + 20; seed += SIM_EARLIER_LEVEL_EVERY) {
+    for (unsigned long long seed = SIM_ENTRY_SEEDS + 1; seed < SIM_ENTRY_SEEDS + 40; seed += SIM_EARLIER_LEVEL_EVERY) {
         sim_report_begin(seed, NULL, "QFS_SEED=%llu QFS_TRACE=1 %s", seed, program_invocation_name);
         run_seed(seed);
     }
