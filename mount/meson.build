@@ -55,6 +55,7 @@ mount_sources = files(
   'kernel/short_reads.c',
   'kernel/size.c',
   'kernel/sweep.c',
+  'kernel/users.c',
   'ops/access.c',
   'ops/claims.c',
   'ops/dir.c',

@@ -8,7 +8,6 @@
 
 #define ORIGINALS_SHARE     8U /* of the cache */
 #define ORIGINALS_BYTES_MIN ((uint64_t)4 * MIB)
-#define NFS_SERVER          (-1) /* in place of a process */
 
 /* ---- the table ---- */
 
@@ -49,6 +48,7 @@ static void free_mapping(struct mount *m, struct mapping *f)
     omap_del(all->by_inode, slice_of(&f->ino, sizeof f->ino));
     list_remove(&f->link);
     buf_free(&f->guards);
+    free(f->openers);
     free(f);
 }
 
@@ -57,6 +57,7 @@ void mount__mappings_init(struct mount *m)
     struct mappings *all = m->locks.mappings = xcalloc(1, sizeof *all);
     list_init(&all->files);
     all->by_inode = omap_new();
+    all->locking = omap_new();
     mount__sweeps_init(m);
 }
 
@@ -67,6 +68,7 @@ void mount__mappings_free(struct mount *m)
     list_for_each_safe(l, next, &all->files) free_mapping(m, mapping_of(l));
     mount__sweeps_free(m);
     omap_free(all->by_inode);
+    omap_free(all->locking);
     free(all);
     m->locks.mappings = NULL;
 }
@@ -82,20 +84,54 @@ static void add_user(struct mapping *f, pid_t thread)
 
 static pid_t process_of(struct mapping_user *user)
 {
-    bool is_server;
-    if (user->process || !user->thread) return user->process;
-    if (!thread__find_nfs_server(user->thread, &is_server)) return user->process = user->thread;
-    return user->process = is_server ? NFS_SERVER : thread__process(user->thread);
+    if (!user->process && user->thread) user->process = thread__process(user->thread);
+    if (!user->process) user->process = user->thread;
+    return user->process;
 }
 
-/* Callers outside the mount's PID namespace all count as one process. The NFS server uses pages, but maps none. */
+static struct file_opener *find_opener(const struct mapping *f, uint64_t handle)
+{
+    for (size_t i = 0; i < f->opener_count; i++)
+        if (f->openers[i].handle == handle) return &f->openers[i];
+    return NULL;
+}
+
+static void add_opener(struct mapping *f, struct file_opener opener)
+{
+    f->openers = xrealloc(f->openers, (f->opener_count + 1) * sizeof opener);
+    f->openers[f->opener_count++] = opener;
+}
+
+static bool is_locking(const struct mappings *all, uint64_t handle)
+{
+    return omap_get(all->locking, slice_of(&handle, sizeof handle), &(struct slice){0});
+}
+
+static bool is_locked_by_all(const struct mappings *all, const struct mapping *f)
+{
+    for (size_t i = 0; f->has_locks && i < f->opener_count; i++)
+        if (!is_locking(all, f->openers[i].handle)) return false;
+    return f->has_locks;
+}
+
+/* Whether the thread's process may map the file without locking it. Callers outside the mount's PID namespace all count
+ * as one process. The NFS server uses pages, but maps none. */
 static bool is_used_by(struct mappings *all, struct mapping *f, pid_t thread)
 {
-    struct mapping_user *locker = &all->lockers[(unsigned)thread % MAPPING_LOCKERS];
-    if (locker->thread != thread) *locker = (struct mapping_user){.thread = thread};
-    for (unsigned i = 0; i < min_u64(f->next_user, MAPPING_USERS); i++)
-        if (process_of(&f->users[i]) == process_of(locker)) return locker->process != NFS_SERVER;
-    return false;
+    struct file_locker *locker = &all->lockers[(unsigned)thread % MAPPING_LOCKERS];
+    bool used = false;
+    if (is_locked_by_all(all, f)) return false;
+    if (locker->thread != thread) *locker = users__locker(thread);
+    if (locker->is_nfs_server) return false;
+    for (size_t i = 0; i < f->opener_count; i++) {
+        const struct file_opener *opener = &f->openers[i];
+        const bool shares = users__share_mappings(opener, locker);
+        if ((shares || !opener->process) && is_locking(all, opener->handle)) return false;
+        used |= shares;
+    }
+    for (unsigned i = 0; !used && !f->has_locks && i < min_u64(f->next_user, MAPPING_USERS); i++)
+        used = process_of(&f->users[i]) == locker->lineage[0];
+    return used;
 }
 
 static void add_guard(struct mount *m, struct mapping *f, uint64_t ino)
@@ -122,6 +158,45 @@ static bool is_index(const struct mount *m, const struct handle *h)
     return mount__slot(&m->ledger, h->id)->database.is_index;
 }
 
+static void consider_guard(struct mount *m, struct mapping *f, uint64_t ino, pid_t thread)
+{
+    if (f->is_index || mapping_is_guarded_by(f, ino) || mount__node_find(m, f->ino)->pages.elf) return;
+    if (is_used_by(m->locks.mappings, f, thread)) add_guard(m, f, ino);
+}
+
+/* A process can lock a range before it loads the first page, which then already needs its original. */
+static void consider_earlier_locks(struct mount *m, struct mapping *f)
+{
+    struct omap_iter it;
+    for (omap_seek(&it, m->locks.mappings->locking, slice_str("")); it.valid; omap_next(&it)) {
+        uint64_t handle;
+        pid_t thread;
+        if (!omap_iter_value(&it).n) continue;
+        memcpy(&handle, omap_iter_key(&it).p, sizeof handle);
+        memcpy(&thread, omap_iter_value(&it).p, sizeof thread);
+        const struct handle *h = mount__slot_object(&m->ledger, handle);
+        if (kv_locks_in_use(m->locks.client, h->node->ino)) consider_guard(m, f, h->node->ino, thread);
+    }
+}
+
+/* Every handle of the file can map the pages that one of them loads. */
+static void note_openers(struct mount *m, struct mapping *f, const struct handle *h, pid_t thread)
+{
+    struct file_opener *known = find_opener(f, h->id);
+    if (known && !known->process) *known = users__opener(h->id, thread);
+    if (known) return;
+    const struct file_opener opener = users__opener(h->id, h->opener);
+    add_opener(f, opener.process ? opener : users__opener(h->id, thread));
+    list_for_each(l, &m->handles)
+    {
+        const struct handle *other = container_of(l, struct handle, link);
+        if (f->opener_count >= h->node->handles) break;
+        if (other->node == h->node && !find_opener(f, other->id))
+            add_opener(f, users__opener(other->id, other->opener));
+    }
+    if (f->opener_count > 1 || mount__slot(&m->ledger, h->id)->writable) consider_earlier_locks(m, f);
+}
+
 static struct mapping *get_for(struct mount *m, const struct handle *h)
 {
     struct mapping *f = get(m, h->node->ino);
@@ -136,12 +211,26 @@ void mount__mappings_note_locker(struct mount *m, const struct handle *h, pid_t 
     const uint64_t ino = h->node->ino;
     if (mount__mapping_find(m, ino)) note_own_locks(m, get_for(m, h));
     if (is_index(m, h)) return;
-    list_for_each(l, &all->files)
-    {
-        struct mapping *f = mapping_of(l);
-        if (f->has_locks || mapping_is_guarded_by(f, ino) || mount__node_find(m, f->ino)->pages.elf) continue;
-        if (is_used_by(all, f, thread)) add_guard(m, f, ino);
-    }
+    list_for_each(l, &all->files) consider_guard(m, mapping_of(l), ino, thread);
+}
+
+void mount__mappings_note_request(struct mount *m, const struct handle *h, pid_t thread, const struct kv_lock *lock)
+{
+    struct mappings *all = m->locks.mappings;
+    const bool is_part = lock->first > 0 || lock->last < KV_LOCK_EOF;
+    const bool writes_part = is_part && lock->type == KV_LOCK_EXCLUSIVE && !is_index(m, h);
+    if (writes_part || !is_locking(all, h->id))
+        omap_put(all->locking, slice_of(&h->id, sizeof h->id), slice_of(&thread, writes_part ? sizeof thread : 0));
+    mount__mappings_note_locker(m, h, thread);
+}
+
+bool mount__mapping_shares_writing(const struct mount *m, const struct mapping *f)
+{
+    if (kv_locks_share_writing(m->locks.client, f->ino)) return true;
+    for (struct reader in = reader_of(buf_slice(&f->guards)); reader_left(&in);)
+        if (kv_locks_share_writing(m->locks.client, get_u64(&in)))
+            return mount__node_has_writer(m, mount__node_find(m, f->ino), WRITER_ANY);
+    return false;
 }
 
 /* ---- files and pages ---- */
@@ -149,18 +238,25 @@ void mount__mappings_note_locker(struct mount *m, const struct handle *h, pid_t 
 void mount__mappings_open(struct mount *m, struct handle *h, pid_t thread)
 {
     h->opener = thread;
-    if (h->node->pages.fills && !fs_tag_of(h->node->ino)) add_user(get_for(m, h), thread);
+    if (!h->node->pages.fills || fs_tag_of(h->node->ino)) return;
+    struct mapping *f = get_for(m, h);
+    add_user(f, thread);
+    note_openers(m, f, h, thread);
 }
 
 void mount__mappings_close(struct mount *m, const struct handle *h)
 {
-    struct mapping *f = h->node->handles == 1 ? mount__mapping_find(m, h->node->ino) : NULL;
-    if (f) free_mapping(m, f);
+    struct mapping *f = mount__mapping_find(m, h->node->ino);
+    omap_del(m->locks.mappings->locking, slice_of(&h->id, sizeof h->id));
+    if (!f) return;
+    struct file_opener *opener = find_opener(f, h->id);
+    if (opener) *opener = f->openers[--f->opener_count];
+    if (h->node->handles == 1) free_mapping(m, f);
 }
 
 static bool needs_originals(const struct mount *m, struct mapping *f)
 {
-    if (f->is_index || !kv_locks_share_writing(m->locks.client, f->ino)) return false;
+    if (f->is_index || !mount__mapping_shares_writing(m, f)) return false;
     f->recording = ORIGINALS_ON;
     return true;
 }
@@ -187,6 +283,7 @@ void mount__mappings_fill(struct request *r, struct slice data)
     struct mapping *f = get_for(m, h);
     add_user(f, h->opener);
     add_user(f, fuse_req_ctx(r->req)->pid);
+    note_openers(m, f, h, fuse_req_ctx(r->req)->pid);
     f->exposed += r->size;
     needs_originals(m, f);
     f->lacks_originals |= !f->recording;
@@ -228,10 +325,8 @@ void mount__mappings_enter(struct request *r, bool exclusive)
         struct mapping *f = mapping_of(l);
         if (!mapping_is_guarded_by(f, r->node->ino)) continue;
         protect(m, f);
-        if (f->ino == r->node->ino)
-            review_originals(m, f, exclusive);
-        else
-            mount__sweep(m, f, SWEEP_STALE);
+        review_originals(m, f, exclusive);
+        if (f->ino != r->node->ino) mount__sweep(m, f, SWEEP_STALE);
     }
     mount__sweeps_await(r);
 }
@@ -245,7 +340,7 @@ void mount__mappings_send(void *mount, struct kv_call *call)
     {
         struct mapping *f = mapping_of(l);
         if (!mapping_is_guarded_by(f, ino)) continue;
-        if (f->ino == ino) review_originals(m, f, false);
+        review_originals(m, f, false);
         if (releases && f->exposed && may_be_dirty(m, f)) mount__sweep(m, f, SWEEP_ALL);
     }
     mount__sweeps_send(m, call);
@@ -337,6 +432,8 @@ void mount__mappings_take_over(struct mount *m, bool crashed)
     {
         const struct handle *h = container_of(l, struct handle, link);
         if (mount__mapping_find(m, h->node->ino)) get_for(m, h);
+        if (kv_locks_in_use(m->locks.client, h->node->ino))
+            omap_put(m->locks.mappings->locking, slice_of(&h->id, sizeof h->id), slice_str(""));
     }
 }
 
@@ -352,9 +449,27 @@ void mount__mappings_save(const struct mount *m, struct buf *out)
         put_slice32(out, buf_slice(&f->guards));
         put_u8(out, users);
         for (unsigned i = 0; i < users; i++) put_u32(out, (uint32_t)f->users[i].thread);
+        put_u32(out, (uint32_t)f->opener_count);
+        for (size_t i = 0; i < f->opener_count; i++) {
+            put_u64(out, f->openers[i].handle);
+            put_u32(out, (uint32_t)f->openers[i].process);
+            put_bytes(out, slice_of(f->openers[i].name, PROC_NAME_MAX));
+        }
         originals__save(&f->originals, out);
     }
     put_u64(out, 0);
+}
+
+static void load_openers(struct mapping *f, struct reader *in)
+{
+    for (uint32_t count = get_u32(in); count > 0; count--) {
+        struct file_opener opener = {.handle = get_u64(in)};
+        opener.process = (pid_t)get_u32(in);
+        const struct slice name = get_bytes(in, PROC_NAME_MAX);
+        if (in->bad) return;
+        memcpy(opener.name, name.p, name.n);
+        add_opener(f, opener);
+    }
 }
 
 void mount__mappings_load(struct mount *m, struct reader *in)
@@ -370,6 +485,7 @@ void mount__mappings_load(struct mount *m, struct reader *in)
         in->bad |= guards.n % sizeof ino != 0;
         if (!in->bad) put_bytes(&f->guards, guards);
         for (unsigned users = get_u8(in); users > 0; users--) add_user(f, (pid_t)get_u32(in));
+        load_openers(f, in);
         originals__restore(&f->originals, in);
         m->locks.mappings->original_bytes += originals__bytes(&f->originals);
     }

@@ -1,7 +1,7 @@
 /* mappings.h - makes a lock protect a mapping as it protects read(2) and write(2).
  *
- * The locks of a file protect its own mappings. They also protect those that the locking process has of files without
- * locks of their own. The indexes of SQLite and LMDB are left out, because only one mount can have them open.
+ * The locks of a file protect its own mappings. They also protect those that the locking process has of files that it
+ * does not lock. The indexes of SQLite and LMDB are left out, because only one mount can have them open.
  *
  *  1. Dirty pages are committed before the cluster learns of a release. A lock that stays delegated costs nothing.
  *  2. Stale pages are dropped, and the size is raised, before a lock is granted.
@@ -15,6 +15,7 @@
 
 #include "mount/kernel/originals.h"
 #include "mount/kernel/sweep.h"
+#include "mount/kernel/users.h"
 #include "mount/state.h"
 
 #define MAPPING_USERS   16U
@@ -30,7 +31,9 @@ struct mapping {
     uint64_t ino;
     uint64_t slot;     /* its SLOT_MAPPING once a lock protects it, or 0 */
     struct buf guards; /* the u64 inodes of the other files whose locks protect it */
-    struct mapping_user users[MAPPING_USERS];
+    struct file_opener *openers;
+    size_t opener_count;
+    struct mapping_user users[MAPPING_USERS]; /* the latest threads that have opened it or loaded pages */
     unsigned next_user;
     bool has_locks, is_index;
     uint64_t exposed; /* the bytes that have been loaded since the last drop began; at first, they are unknown */
@@ -47,7 +50,10 @@ struct mappings {
     struct list files;
     struct omap *by_inode; /* to the address of the file */
     uint64_t original_bytes;
-    struct mapping_user lockers[MAPPING_LOCKERS]; /* a cache, indexed by the remainder of the thread */
+    /* The handles that have been used for locks, each with the latest pid_t that has locked a part exclusively, if any.
+     */
+    struct omap *locking;
+    struct file_locker lockers[MAPPING_LOCKERS]; /* a cache, indexed by the remainder of the thread */
     struct sweeps sweeps;
 };
 
@@ -92,7 +98,11 @@ bool mount__mappings_accept_version(struct mount *m, struct mapping *f, uint64_t
 
 /* ---- locks ---- */
 
-/* The thread locks or unlocks the handle's file, or closes it. */
+/* Whether another mount may hold an exclusive lock for other bytes of the file while this one does. */
+bool mount__mapping_shares_writing(const struct mount *m, const struct mapping *f);
+/* The thread asks for a lock or an unlock. */
+void mount__mappings_note_request(struct mount *m, const struct handle *h, pid_t thread, const struct kv_lock *lock);
+/* The thread may release locks by closing the handle. */
 void mount__mappings_note_locker(struct mount *m, const struct handle *h, pid_t thread);
 /* Calls r->finish() when the mappings are ready for a lock that has been granted on r->node, whose own stale pages
  * have been dropped. */

@@ -4,7 +4,6 @@
 #include <poll.h>
 #include <stdlib.h>
 
-#include "kv/lock_use.h"
 #include "mount/caller/thread.h"
 #include "mount/kernel/mappings.h"
 
@@ -123,7 +122,7 @@ static void begin_drop(struct sweep *s)
     struct mapping *f = s->file;
     f->exposed = 0;
     f->lacks_originals = false;
-    if (f->recording && !kv_locks_share_writing(s->m->locks.client, f->ino)) f->recording = ORIGINALS_ENDING;
+    if (f->recording && !mount__mapping_shares_writing(s->m, f)) f->recording = ORIGINALS_ENDING;
     originals__begin_drop(&f->originals);
     s->notifying = !s->m->dead;
     if (s->notifying) mount__notify(s->m, &(struct notice){.ino = s->ino, .drop = true, .arg = s, .done = on_dropped});

@@ -224,7 +224,7 @@ static void submit(fuse_req_t req, const struct fuse_file_info *fi, struct kv_lo
     call.arg = r;
     r->node = mount__handle_of(req, fi)->node;
     if (!call.test && !call.database)
-        mount__mappings_note_locker(r->m, mount__handle_of(req, fi), fuse_req_ctx(req)->pid);
+        mount__mappings_note_request(r->m, mount__handle_of(req, fi), fuse_req_ctx(req)->pid, &call.lock);
     r->phase = REQUEST_PARKED;
     r->must_complete = true; /* only the lock client knows when EINTR is true */
     r->interrupted = on_signal;

@@ -4,6 +4,7 @@ import json
 import mmap
 import os
 import signal
+import threading
 import unittest
 from pathlib import Path
 
@@ -35,6 +36,24 @@ def count_under_locks(fd, rounds):
         lock(fd, "posix", WRITE, True, 0, 1)
         views[0][0] += 1
         lock(fd, "posix", UNLOCK, False, 0, 1)
+
+
+def map_in_thread(path):
+    def work():
+        map_file(os.open(path, os.O_RDWR), mmap.ACCESS_WRITE)
+        load(0, 1)
+
+    thread = threading.Thread(target=work)
+    thread.start()
+    until(lambda: not os.path.exists(f"/proc/self/task/{thread.native_id}"))
+
+
+def continue_in_child(parent_stays):
+    if os.fork():
+        if parent_stays:
+            os.wait()
+        os._exit(0)
+    return os.getpid()
 
 
 def commits():
@@ -140,6 +159,59 @@ class Mappings(unittest.TestCase):
             self.assertEqual(reader.call(load, count, 1), b"x")
             reader.take("flock", UNLOCK)
         self.assertEqual(Path(SECOND, self.name + "-other").read_bytes()[:1], b".")
+
+    def count_under_lock_file(self, first, second):
+        for mapper, guard in zip((first, second), self.create(".lock")):
+            mapper.fd = mapper.open(guard)
+        for mapper in [first, second] * 2:
+            mapper.call(count_under_locks, mapper.fd, 1)
+        self.assertEqual(second.call(load, 0, 1)[0], ord(".") + 4)
+
+    def test_a_lock_file_works_after_many_other_opens_and_an_upgrade(self):
+        first, second = self.pair()
+        for _ in range(20):
+            Process(f"{FIRST}/{self.name}").kill()
+        quorumfs("mount", "--upgrade", FIRST)
+        self.count_under_lock_file(first, second)
+
+    def test_a_lock_file_works_while_another_program_locks_the_data(self):
+        first, second = self.pair()
+        self.assertEqual(Process(f"{FIRST}/{self.name}").lock("flock", READ), "ok")
+        self.count_under_lock_file(first, second)
+
+    def test_a_lock_file_works_with_pages_that_another_program_loaded(self):
+        first, second, other, _ = (Mapper(path) for path in self.create() * 2)
+        other.call(load, 0, 1)
+        self.count_under_lock_file(first, second)
+
+    def test_a_lock_file_works_after_the_mapping_thread_has_ended(self):
+        paths = self.create()
+        first = Process(os.devnull)
+        first.call(map_in_thread, paths[0])
+        self.count_under_lock_file(first, Mapper(paths[1]))
+
+    def test_a_lock_file_works_after_fork(self):
+        for parent_stays in True, False:
+            with self.subTest(parent_stays=parent_stays):
+                first, second = self.pair(f"-{parent_stays}")
+                self.addCleanup(os.kill, first.call(continue_in_child, parent_stays), signal.SIGKILL)
+                if not parent_stays:
+                    first.child.join()
+                self.count_under_lock_file(first, second)
+
+    def test_a_lock_file_has_ranges_that_share_a_page(self):
+        for loaded in True, False:
+            with self.subTest(loaded=loaded):
+                mappers = self.pair("-loaded") if loaded else [Mapper(path) for path in self.create()]
+                for at, (mapper, guard) in enumerate(zip(mappers, self.create(f"-{loaded}.lock"))):
+                    mapper.fd = mapper.open(guard)
+                    mapper.take("posix", WRITE, True, at, 1)
+                for at, mapper in enumerate(mappers):
+                    mapper.call(store, at, b"x")
+                for mapper in mappers:
+                    mapper.take("posix", UNLOCK)
+                mappers[0].take("posix", READ, True)
+                self.assertEqual(mappers[0].call(load, 0, 3), b"xx.")
 
     def test_a_lock_shows_that_the_file_has_grown(self):
         for own_lock in True, False:
