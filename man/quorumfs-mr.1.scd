@@ -313,9 +313,9 @@ takes one decompresses the file from its start, so further workers join in only 
 Without *--split-size*, a job with a built-in mapper divides uncompressed input evenly among the workers, down to 2M
 each. It does not if its parts could change, as with *--reducers 0*, another combiner or several ranges.
 
-With several workers, the largest map tasks start first, preferably on a host that keeps their input. An idle worker waits
-about a second before it takes the tasks of other hosts, or up to five while those finish faster than 100 Mbit/s. If at least half of the workers are idle for more than three
-seconds and a tenth of a phase, the job's last line names the cause and the option that helps.
+With several workers, the largest map tasks start first, preferably on a host that keeps their input. An idle worker takes
+the tasks of other hosts once those have finished none for two seconds, and after six at the latest. If at least half of the
+workers are idle for more than three seconds and a tenth of a phase, the job's last line names the cause and the option that helps.
 
 ## Growing files
 

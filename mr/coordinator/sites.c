@@ -14,7 +14,8 @@
 #define BATCH_TASKS    256U
 #define BATCH_NS       (200 * NS_PER_MS)
 
-/* An idle worker waits for a second, unless a slow link would carry all of the input sooner. */
+/* An idle worker waits this long, unless a slow link would carry all of the input sooner. */
+#define WAIT_NS        (2 * NS_PER_S)
 #define SLOW_LINK_RATE UINT64_C(12500000) /* bytes per second, at 100 Mbit/s */
 
 /* The shares are in percent. */
@@ -136,7 +137,7 @@ void mr__sites_start(struct coord *c, void (*stopped)(struct coord *c))
     s->tasks = xcalloc(r->plan.splits_n + 1, sizeof *s->tasks);
     uint64_t bytes = list_questions(s);
     uint32_t machines = r->launch ? (uint32_t)r->settings->hosts_n + (c->wanted > 0) : 0;
-    sched_favor_sites(c->sched, mr__scale(NS_PER_S, min_u64(bytes, SLOW_LINK_RATE), SLOW_LINK_RATE), machines);
+    sched_favor_sites(c->sched, min_u64(mr__scale(bytes, NS_PER_S, SLOW_LINK_RATE), WAIT_NS), machines);
     ask_batch(s);
     take_batch(s);
     if (!s->path) mr__sites_free(c);
@@ -170,13 +171,11 @@ sched_sites mr__sites_of_reader(struct coord *c, uint64_t cluster, uint64_t memb
 
 void mr__sites_note_run(const struct peer *p, const struct sched_effect *e)
 {
-    const struct plan *plan = &p->c->run->plan;
     if (!p->c->sites) return;
     struct placed_task *t = &p->c->sites->tasks[e->task];
     t->has_run = true;
     t->ran_at = (uint16_t)p->site;
-    uint64_t link_ns = mr__scale(mr__plan_task_bytes(plan, &plan->splits[e->task]), NS_PER_S, SLOW_LINK_RATE);
-    if (preferred_sites(t) & p->site && e->ran_ns < link_ns) sched_prolong_wait(p->c->sched);
+    if (preferred_sites(t) & p->site) sched_prolong_wait(p->c->sched);
 }
 
 double mr__sites_local_share(const struct coord *c)

@@ -22,7 +22,7 @@
 #define TICK_NS        (1 * NS_PER_S)    /* while a backup may become due */
 #define STREAM_TICK_NS (100 * NS_PER_MS) /* while a worker may soon be admitted to a stream */
 #define SLOW_EXCESS_NS (1 * NS_PER_S)    /* A machine that has lost less time may only have been unlucky. */
-#define WAITS_MAX      5U
+#define WAITS_MAX      3U
 #define NOBODY         UINT32_MAX
 
 enum task_state { IDLE, RUNNING, DONE, AWAITED };

@@ -104,7 +104,7 @@ void sched_place(struct sched *s, uint32_t map, sched_sites sites);
 /* A worker that finds only tasks of other sites waits for `wait_ns`, once, and then takes them. Until workers of so
  * many `machines` have arrived, that includes the tasks of sites without workers. */
 void sched_favor_sites(struct sched *s, uint64_t wait_ns, uint32_t machines);
-/* A task has run faster than a slow network could have fed it. The wait starts again, up to five times its length. */
+/* A site has finished a task of its own. The wait starts again, up to three times its length. */
 void sched_prolong_wait(struct sched *s);
 /* The reducer may have side effects, so a sole reduce task gets a backup only if its machine was slow at map tasks. */
 void sched_guard_reducer(struct sched *s);

@@ -37,7 +37,7 @@ static struct model model_of(uint32_t workers, uint32_t maps, uint64_t task_ns)
         m.due[w] = w * MS;
         m.next[w] = (struct sched_event){.kind = SCHED_JOINED, .worker = w, .machine = w};
     }
-    sched_favor_sites(m.sched, S, workers);
+    sched_favor_sites(m.sched, 2 * S, workers);
     return m;
 }
 
@@ -113,7 +113,7 @@ static void an_idle_worker_waits_once_and_then_takes_remote_tasks(void **state)
     place(&slow, 0, 16, 0x1);
     run(&slow);
     assert_int_equal(slow.remote, 12);
-    assert_int_equal(slow.now / S, 41);
+    assert_int_equal(slow.now / S, 42);
 }
 
 static void fast_tasks_prolong_the_wait_but_not_for_ever(void **state)
@@ -123,8 +123,17 @@ static void fast_tasks_prolong_the_wait_but_not_for_ever(void **state)
         m.prolongs = true;
         place(&m, 0, tasks, 0x1);
         run(&m);
-        assert_int_equal(m.remote, tasks == 16 ? 0 : 8);
+        assert_int_equal(m.remote, tasks == 16 ? 0 : 6);
     }
+}
+
+static void two_of_four_sites_keep_their_tasks_of_a_second(void **state)
+{
+    struct model m = model_of(4, 8, 1100 * MS);
+    m.prolongs = true;
+    place(&m, 0, 8, 0x3);
+    run(&m);
+    assert_int_equal(m.remote, 0);
 }
 
 static void nobody_waits_for_a_site_without_workers(void **state)
@@ -310,6 +319,7 @@ int main(void)
         cmocka_unit_test(a_worker_first_takes_what_no_other_site_can),
         cmocka_unit_test(an_idle_worker_waits_once_and_then_takes_remote_tasks),
         cmocka_unit_test(fast_tasks_prolong_the_wait_but_not_for_ever),
+        cmocka_unit_test(two_of_four_sites_keep_their_tasks_of_a_second),
         cmocka_unit_test(nobody_waits_for_a_site_without_workers),
         cmocka_unit_test(tasks_without_sites_keep_their_order),
         cmocka_unit_test(a_much_larger_task_does_not_start_last),
