@@ -176,6 +176,7 @@ static const struct {
     {"node", "id data listen cluster no-defrag scrub-interval scrub-rate heartbeat election no-lease-reads checkpoint "
              "eager trail join http segment trace new ca validate store witness advertise config get member-file "
              "ssd-cache"},
+    {"parity", "after columns dry-run cluster dir timeout json"},
 };
 
 const char *options_released(const char *command, unsigned nth)
