@@ -126,9 +126,8 @@ an anti join without *--header*. If the input has neither, *--replace* does not 
 
 If the other table fits into three quarters of *--memory*, each worker loads it once and nothing is sorted.
 *--resume* then needs enough memory for it too. Otherwise both tables are shuffled, and may have any size. That also
-happens if the other table has a bad row, or if a task would read more than 1,024 files. A task reads all files of the other
-table, and up to a sixteenth of the input's files if those are small. *--dry-run* shows the method. The order of the
-rows is not promised.
+happens if the other table has a bad row, or if a task would read more than 1,024 files. *--dry-run* shows the method. The
+order of the rows is not promised.
 
 In a chain, a job knows the quotes and the header that a join has written, also after a sort. A join after *--then*
 knows the format of a join, a summary, wc, ii, a reducer such as sum, or CSV output, so its options describe only

@@ -31,7 +31,7 @@ A _JOB_ is a job directory, the job's output path, or its id.
 	the previous one.
 
 *mr each*
-	See *quorumfs-mr-each*(1), which also describes *--update*.
+	See *quorumfs-mr-each*(1).
 
 *mr coordinator --listen* _ADDR_
 	Run a job without starting workers.
@@ -519,8 +519,7 @@ mapreduce.task.timeout (milliseconds), mapreduce.map.maxattempts
 # LAB MODE
 
 *quorumfs mr lab --help* lists the commands and files. *clean* deletes the job's files and also its inputs. The
-intermediate files are streams of JSON objects with *Key* and *Value*. Each call between master and worker is one
-connection, and a failed call moves its task to another worker.
+intermediate files are streams of JSON objects with *Key* and *Value*.
 
 # ENVIRONMENT
 
