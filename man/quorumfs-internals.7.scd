@@ -123,7 +123,7 @@ pages, and any page through a read-only descriptor.
 	Both first have all mounts write back their dirty pages. A rollback then discards kept pages, and its undo snapshot
 	lacks them. *ok-to-stop* objects for the mount's machine, or for any member whose host name is unknown.
 
-*down*, *leave*, *service suspend*
+*down*, *leave*, *service suspend*, and a remount by *init* or *join*
 	These check only this machine for kept pages.
 
 *umount*

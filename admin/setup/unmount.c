@@ -9,6 +9,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "admin/client/host/kept_pages.h"
 #include "admin/client/host/mount_record.h"
 #include "admin/client/host/mount_table.h"
 #include "admin/client/host/proc.h"
@@ -99,11 +100,11 @@ static int refuse_if_used(const struct machine *m, const char *point, dev_t devi
 
 int unmount_check(const struct machine *m)
 {
-    int code = unmount_check_detached(m, UNMOUNT_ANY_SERVER);
-    if (code || m->no_mount) return code;
     struct machine_path point = host_mount_point(m);
-    dev_t device = mount_device(point.text);
-    return device ? refuse_if_used(m, point.text, device) : EXIT_OK;
+    dev_t device = m->no_mount ? 0 : mount_device(point.text);
+    int code = unmount_check_detached(m, UNMOUNT_ANY_SERVER);
+    if (!code && device) code = refuse_if_used(m, point.text, device);
+    return code ? code : kept_pages_check_remount(m->dir, device ? point.text : NULL);
 }
 
 int unmount_if_unused(const struct machine *m)
@@ -111,6 +112,8 @@ int unmount_if_unused(const struct machine *m)
     struct machine_path point = host_mount_point(m);
     int code = unmount_check(m);
     if (!code && !m->no_mount && mount_device(point.text)) code = detach(point.text);
+    /* The process may have had to keep pages since the check. */
+    if (!code) code = kept_pages_check_remount(m->dir, NULL);
     return code ? code : host_of(m)->unmount(m, false);
 }
 

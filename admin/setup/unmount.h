@@ -4,7 +4,7 @@
 
 #include "admin/client/host/machine.h"
 
-/* Returns an exit code once the mount has stored its changes. A mount that is in use keeps running. */
+/* Returns an exit code once the mount has stored its changes. One that is in use or keeps pages stays. */
 int unmount_if_unused(const struct machine *m);
 /* Refuses as that function would, as far as this is known without unmounting. */
 int unmount_check(const struct machine *m);

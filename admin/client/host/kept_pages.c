@@ -19,8 +19,9 @@
 #include "util/fatal.h"
 #include "util/text.h"
 
-#define REMEDY  "free space or raise the quota; `quorumfs status` names the files"
-#define REFUSAL "refused data only in its memory, so nothing was stopped; " REMEDY ". With --force, that data is lost"
+#define REMEDY    "free space or raise the quota; `quorumfs status` names the files"
+#define REFUSAL   "refused data only in its memory, so nothing was stopped; " REMEDY ". With --force, that data is lost"
+#define UNCHANGED "refused data only in its memory, so it was left unchanged; " REMEDY
 
 enum { LIST_MS = 20000, PROBE_S = 5, WRITE_BACK_S = 20, RETRY_MS = 2000 };
 
@@ -160,7 +161,7 @@ static void warn_unconfirmed(struct slice mount)
     notice("warning: the mount %s has not confirmed that its mapped files are stored", text_show(mount).text);
 }
 
-int kept_pages_check_mount(const char *point, bool force)
+static uint64_t bytes_after_write_back(const char *point, bool force)
 {
     if (!call_mount(point, write_back, force ? PROBE_S : WRITE_BACK_S, NULL)) warn_unconfirmed(slice_str(point));
     uint64_t bytes = force ? 0 : kept_bytes_at(point);
@@ -168,17 +169,36 @@ int kept_pages_check_mount(const char *point, bool force)
         before = bytes;
         pause_ms(RETRY_MS);
     }
+    return bytes;
+}
+
+int kept_pages_check_mount(const char *point, bool force)
+{
+    uint64_t bytes = bytes_after_write_back(point, force);
     return bytes ? fail(EXIT_FAILED, "the mount %s keeps %s of " REFUSAL, point, sized(bytes).text) : EXIT_OK;
+}
+
+static pid_t find_keeper(const char *dir)
+{
+    char records[PATH_MAX] = MOUNT_RECORDS_SYSTEM;
+    if (strcmp(dir, MACHINE_SYSTEM_DIR) != 0) snprintf(records, sizeof records, "%s/" MOUNT_RECORDS_CLUSTER, dir);
+    if (!mount_record_find_keeper(records)) return 0;
+    pause_ms(RETRY_MS);
+    return mount_record_find_keeper(records);
 }
 
 int kept_pages_check_unmounted(const char *dir, bool force)
 {
-    char records[PATH_MAX] = MOUNT_RECORDS_SYSTEM;
-    if (strcmp(dir, MACHINE_SYSTEM_DIR) != 0) snprintf(records, sizeof records, "%s/" MOUNT_RECORDS_CLUSTER, dir);
-    if (force || !mount_record_find_keeper(records)) return EXIT_OK;
-    pause_ms(RETRY_MS);
-    pid_t pid = mount_record_find_keeper(records);
+    pid_t pid = force ? 0 : find_keeper(dir);
     return pid ? fail(EXIT_FAILED, "the unmounted process %d keeps " REFUSAL, pid) : EXIT_OK;
+}
+
+int kept_pages_check_remount(const char *dir, const char *point)
+{
+    uint64_t bytes = point ? bytes_after_write_back(point, false) : 0;
+    if (bytes) return fail(EXIT_FAILED, "the mount %s keeps %s of " UNCHANGED, point, sized(bytes).text);
+    pid_t pid = find_keeper(dir);
+    return pid ? fail(EXIT_FAILED, "the unmounted process %d keeps " UNCHANGED, pid) : EXIT_OK;
 }
 
 struct local_check {

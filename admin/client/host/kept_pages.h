@@ -23,5 +23,7 @@ int kept_pages_check_mount(const char *point, bool force);
 int kept_pages_check_unmounted(const char *dir, bool force);
 /* The same for those and for all its mounts on this machine. */
 int kept_pages_check_machine(const char *dir, bool force);
+/* The same for those processes and the mount at `point`, which may be NULL, in a command that has no --force. */
+int kept_pages_check_remount(const char *dir, const char *point);
 
 #endif
