@@ -86,6 +86,7 @@ the installed systemd services. It never overwrites a cluster. Repeat it after a
 *--mount-options* _LIST_
 	Further options for the mount, separated by commas. Repeating the command with another list
 	unmounts, and mounts again. Like *--no-mount*, that is refused while a program uses the mount.
+	If the new list does not work, the earlier one returns.
 
 *--writeback*
 	Mount in write-back mode; see *mount.quorumfs*(8). The printed *join* commands then have this option too.

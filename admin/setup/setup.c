@@ -26,9 +26,10 @@
 #include "admin/setup/stores.h"
 #include "admin/setup/unmount.h"
 
-#define MOUNT_ASK_MS 60000
-#define SCHEDULE_MS  60000
-#define FIRST_TOKENS 2
+#define MOUNT_ASK_MS   60000
+#define MOUNT_PROBE_MS 1000
+#define SCHEDULE_MS    60000
+#define FIRST_TOKENS   2
 
 /* ---- checks ---- */
 
@@ -251,6 +252,21 @@ static int run_mount(struct machine *m)
     return EXIT_OK;
 }
 
+/* Some options fail only when they are used. A mount that is waiting for its cluster proves nothing about them. */
+static int mount_or_revert(struct machine *m, const struct machine *former)
+{
+    bool remounts =
+        former->stage == STAGE_DONE && !former->no_mount && strcmp(former->mount_options, m->mount_options) != 0;
+    struct machine_path point = host_mount_point(m);
+    int code = run_mount(m);
+    if (!code || !remounts || (mount_is_at(point.text) && mount_ask(point.text, MOUNT_PROBE_MS) == -ETIMEDOUT))
+        return code;
+    memcpy(m->mount_options, former->mount_options, sizeof m->mount_options);
+    if (machine_save(m, STAGE_MEMBER) || unmount_if_unused(m) || run_mount(m)) return code;
+    return fail(code, "%s was mounted again with its earlier options; correct --mount-options, and repeat the command",
+                point.text);
+}
+
 static int finish_unmounted(struct machine *m)
 {
     int code = machine_save(m, STAGE_DONE);
@@ -278,7 +294,7 @@ static bool is_new(const struct machine *m) { return m->stage <= STAGE_STARTED |
 
 static int run_stages(struct setup *s)
 {
-    struct machine *m = &s->machine;
+    struct machine *m = &s->machine, former = *m;
     int code = is_new(m) ? begin(s) : resume(s);
     if (!code && m->stage == STAGE_STARTED) code = enroll(s);
     if (code) return code;
@@ -286,7 +302,7 @@ static int run_stages(struct setup *s)
     code = host_select_identity(m);
     if (!code && m->stage == STAGE_DONE && !m->no_mount) code = host_of(m)->add_quickstat(m);
     if (!code && m->role == ROLE_NODE) code = run_node(s);
-    if (!code) code = m->no_mount ? finish_unmounted(m) : run_mount(m);
+    if (!code) code = m->no_mount ? finish_unmounted(m) : mount_or_revert(m, &former);
     return code || !m->founder || m->adopts || s->request.standby.arg ? code : invite(m);
 }
 
