@@ -21,7 +21,7 @@
 #define LEASE_BYTES    UINT64_C(128)
 
 enum {
-    ASSUMED_FILES = 1024, /* the weight of FILE_BYTES in the average size of a file */
+    EMPTY_FILE_BYTES = 64,
     COPIED_EXTENTS_MAX = 16384,
     FEW_LEASES = 1024,
     FEW_SESSIONS = 1024,
@@ -61,10 +61,9 @@ uint64_t memory_majority_budget(const uint64_t *budgets, unsigned n, unsigned vo
     return best;
 }
 
-uint64_t memory_files_left(uint64_t budget, uint64_t map_bytes, uint64_t files)
+uint64_t memory_files_left(uint64_t budget, uint64_t map_bytes)
 {
-    uint64_t average = (map_bytes + ASSUMED_FILES * FILE_BYTES) / (files + ASSUMED_FILES) + 1;
-    return (plan_minus(budget, map_bytes) + average - 1) / average;
+    return (plan_minus(budget, map_bytes) + EMPTY_FILE_BYTES - 1) / EMPTY_FILE_BYTES;
 }
 
 /* ---- changes ---- */
