@@ -78,6 +78,7 @@ static void survey(struct kv__place *pl, struct plan *p)
     in->cut = NULL;
     plan_survey(p, in);
     struct budget expected = p->budget;
+    plan_ignore_recoding(p, &expected);
     pl->lacks_sizes = !absence_ignore(&expected, pl->view->members, pl->env.store->map);
     pl->balance = balance_of(pl, &p->budget);
     const bool frees_space = plan_frees_space(p);

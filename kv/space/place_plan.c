@@ -123,6 +123,21 @@ void plan_survey(struct plan *p, const struct plan_input *in)
     plan_for_each(m, p->budget.all) p->budget.assigned[m] += p->budget.coded[m] / CHECKSUM_DIVISOR;
 }
 
+void plan_ignore_recoding(const struct plan *p, struct budget *budget)
+{
+    for (const struct plan_band *b = p->in->bands; b < p->in->bands + p->in->nbands; b++) {
+        if (!plan_recodes(b)) continue;
+        uint64_t both[RAFT_PEERS_MAX] = {0};
+        charge(p, b, both);
+        const bool shrinks = b->k > b->kept_k;
+        plan_for_each(m, shrinks ? b->keepers : charged_holders(p, b))
+        {
+            both[m] -= shrinks ? plan_kept_bytes(b) : b->bytes;
+        }
+        plan_for_each(m, budget->all) budget->assigned[m] = plan_minus(budget->assigned[m], both[m]);
+    }
+}
+
 bool plan_frees_space(const struct plan *p)
 {
     struct recoding r;

@@ -89,6 +89,8 @@ struct plan {
 void plan_survey(struct plan *p, const struct plan_input *in);
 /* Adds the actions of one round, and updates the figures as if they had been applied. */
 void plan_decide(struct plan *p);
+/* Changes a copy of the plan's budget, so that a band with two codes counts only with the one that takes more space. */
+void plan_ignore_recoding(const struct plan *p, struct budget *budget);
 /* Returns whether coding is about to free space. */
 bool plan_frees_space(const struct plan *p);
 /* Describes the copies. It fills in everything except the rate and the figures of df. */

@@ -651,6 +651,28 @@ static void each_deletion_frees_an_inode(uint64_t seed)
     end();
 }
 
+/* A band has both its copies and its columns until the change has settled. */
+static void coding_never_lowers_it(uint64_t seed)
+{
+    begin(seed, __func__, 2);
+    add_files(KEPT_MAX);
+    sim_sleep(w.c, 15000);
+    for (unsigned i = 0; i < SERVERS; i++) sim_disk_slow(w.c->servers[i].disk, 30);
+    uint64_t before = df(), highest = before;
+    run(kv_op_parity_set((struct kv_parity){.on = true}));
+    for (uint64_t until = now_ms() + 15000; now_ms() < until; sim_sleep(w.c, 10)) {
+        uint64_t shown = df();
+        assert_in_range(shown, highest - SEGMENT, w.empty);
+        highest = max_u64(highest, shown);
+    }
+    REQUIRE(highest > before + (uint64_t)KEPT_MAX * FILE_BYTES / 6);
+    run(kv_op_parity_set((struct kv_parity){0}));
+    for (uint64_t until = now_ms() + 15000; now_ms() < until; sim_sleep(w.c, 10))
+        assert_in_range(df(), before - NOISE, w.empty);
+    assert_in_range(df(), 0, before + NOISE);
+    end();
+}
+
 #define SCENARIO(name, seeds)                                                                                          \
     static void test_##name(void **state) { sim_seeds(1, seeds, name); }
 SCENARIO(follows_only_what_is_kept, 6)
@@ -671,6 +693,7 @@ SCENARIO(the_margin_of_a_full_log_is_available, 1)
 SCENARIO(deleting_empty_files_frees_inodes, 1)
 SCENARIO(data_takes_no_inodes, 1)
 SCENARIO(each_deletion_frees_an_inode, 1)
+SCENARIO(coding_never_lowers_it, 2)
 
 int main(void)
 {
@@ -693,6 +716,7 @@ int main(void)
         cmocka_unit_test(test_deleting_empty_files_frees_inodes),
         cmocka_unit_test(test_data_takes_no_inodes),
         cmocka_unit_test(test_each_deletion_frees_an_inode),
+        cmocka_unit_test(test_coding_never_lowers_it),
     };
     cmocka_set_test_filter(getenv("QFS_ONLY"));
     return cmocka_run_group_tests(tests, NULL, NULL);
