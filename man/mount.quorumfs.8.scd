@@ -113,7 +113,8 @@ Unmount with *umount*(8), or as an ordinary user with *fusermount3 -u*. During a
 	Every program gets the free space. Old attributes go only to programs that are known not to store them: systemd and
 	its generators, shells, *df*, *du*, *findmnt*, *fuser*, *fusermount*, *ls*, *lsblk*, *lsof*, *mount*, *mountpoint*,
 	*quorumfs*, *readlink*, *realpath*, *test*, *umount*, and *stat* without a format. All others, such as *chmod*, *rsync*,
-	Python and *stat -c %a*, wait for the real ones. A script should therefore not take a mode from the output of *ls*.
+	Python and *stat -c %a*, wait for the real ones. A script should therefore not take a mode from the output of *ls* or
+	of plain *stat*.
 
 	Calls that use the files still wait, and are checked against the real permissions when the cluster is back. A
 	user whom the last known permissions exclude can get EACCES at once.
