@@ -72,13 +72,21 @@ static bool protects_owner(const struct cache *c, uint64_t ino)
     return is_passable(c, ino) ? is_established(c, cache__find(c, ino)) : leased(c, ino) != NULL;
 }
 
+/* The calls that change a directory hold its lock. Each recall of a lent subdirectory would make them wait. */
+static bool is_changed_here(const struct cache *c, const struct cache_passage *passage)
+{
+    return passage->own_change && c->now - passage->own_change < QUIET_NS;
+}
+
 /* A passage lends only the names of subdirectories, whose own leases protect them. */
 static struct entry *lender_of(const struct cache *c, struct loans_name at, const struct fs_attr *attr)
 {
     if (at.dir != c->kernel.lendable_dir) return NULL;
     if (!is_passable(c, at.dir)) return leased(c, at.dir);
+    struct entry *dir = cache__find(c, at.dir);
+    if (is_changed_here(c, dir->path.passage)) return NULL;
     const struct entry *child = attr && S_ISDIR(attr->mode) ? cache__find_named(c, at.dir, at.name) : NULL;
-    return child && child->ino == attr->ino && is_established(c, child) ? cache__find(c, at.dir) : NULL;
+    return child && child->ino == attr->ino && is_established(c, child) ? dir : NULL;
 }
 
 static bool is_searched(const struct cache *c, struct entry *dir)

@@ -22,6 +22,7 @@ struct entry;
 struct cache_passage {
     struct fs_attr attr; /* The times, size, version and link count are those of the leader's latest reply. */
     unsigned misses;     /* forwarded queries about entries since such a reply showed a change */
+    uint64_t own_change; /* when this mount last began a change of the directory, or 0 */
     size_t acl_bytes;
     uint8_t acl[];
 };

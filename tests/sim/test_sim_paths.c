@@ -276,6 +276,22 @@ static void a_lent_name_outlasts_other_changes_but_not_its_own(void **state)
     rig_stop(&rig);
 }
 
+/* Its calls hold the directory's lock, so each recall of a lent subdirectory would make one wait for the timeout. */
+static void a_mount_that_changes_a_busy_directory_borrows_no_name_there(void **state)
+{
+    start_busy();
+    rig.b.borrows_names = true;
+    for (unsigned i = 0; i < 3; i++) fill(&rig.a);
+    assert_true(rig.b.name_lent_ns > 0);
+    rig_make(&rig.b, dir, "own", S_IFDIR);
+    walk();
+    assert_true(cache_has_passage(rig.b.cache, dir));
+    assert_int_equal(rig.b.name_lent_ns, 0);
+    for (unsigned i = 0; i < 3; i++) fill(&rig.a);
+    assert_true(rig.b.name_lent_ns > 0);
+    rig_stop(&rig);
+}
+
 int main(void)
 {
     cmocka_set_test_filter(getenv("QFS_ONLY"));
@@ -294,6 +310,7 @@ int main(void)
         cmocka_unit_test(an_unused_passage_is_returned),
         cmocka_unit_test(a_quiet_directory_is_soon_leased_again),
         cmocka_unit_test(a_lent_name_outlasts_other_changes_but_not_its_own),
+        cmocka_unit_test(a_mount_that_changes_a_busy_directory_borrows_no_name_there),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
