@@ -9,7 +9,8 @@
  *
  * A *transaction* lasts from the mount's first lock on a file until it holds none. One of SQLite makes nine requests.
  * During the pause, a mount that expects such a transaction still asks for the table, but returns it as soon as it is
- * empty. That takes two commits, and the next mount needs no recall.
+ * empty. That takes two commits, and the next mount needs no recall. Slow turns outlast the pause, so for some seconds
+ * after it, the mount keeps the empty table only briefly. If it then falls silent, it delays nobody.
  *
  * The store must assume that every request conflicts with a silent mount's delegation. A mount that holds locks
  * therefore returns a table after one idle second, unless it has an exclusive lock on that whole file. To bound the
@@ -22,6 +23,7 @@
 
 #define IDLE_NS          (10 * NS_PER_S)   /* an unused delegation is returned */
 #define RISKY_IDLE_NS    NS_PER_S          /* likewise if it endangers locks */
+#define TURN_IDLE_NS     (50 * NS_PER_MS)  /* likewise after a transaction, if other mounts were recently at work */
 #define REVIEW_NS        (250 * NS_PER_MS) /* between checks of the time limits of requests */
 #define CACHED_FILES_MAX 4096U /* beyond this many files, no delegation is requested and no idle file is kept */
 /* The nodes cannot refuse a returned table for lack of memory, so a mount's tables are limited to this total. */
@@ -355,17 +357,20 @@ static bool endangers_locks(const struct lock_file *file)
     return !list_empty(&file->locks->holders);
 }
 
-static bool has_ended_turn(const struct lock_file *file, uint64_t now)
+/* Returns when the table is due to go back for the next mount's turn, or UINT64_MAX. */
+static uint64_t end_of_turn(const struct lock_file *file, uint64_t now)
 {
-    if (file->reading.delegated || file->table.n || !list_empty(&file->requests)) return false;
-    return !contention_may_ask(&file->delegation.contention, now);
+    const struct contention *contention = &file->delegation.contention;
+    if (file->reading.delegated || file->table.n || !list_empty(&file->requests)) return UINT64_MAX;
+    if (!contention_may_ask(contention, now)) return now;
+    return is_long_write(file) && contention_is_recent(contention, now) ? file->used_at + TURN_IDLE_NS : UINT64_MAX;
 }
 
 static bool must_return(const struct lock_file *file, const struct lock_request *next, uint64_t now)
 {
     if (file->location == LOCK_IN_STORE) return false;
     if (file->location == LOCK_UNPUBLISHED) return kv_client_extended(file->locks->config.client);
-    if (file->delegation.recalled || has_ended_turn(file, now)) return true;
+    if (file->delegation.recalled || now >= end_of_turn(file, now)) return true;
     if (file->reading.delegated && has_lasting_lock_elsewhere(file, now)) return true;
     if (next && exceeds_read_delegation(file, next)) return true;
     if (next) return has_many_records(file->locks) || must_wait_in_store(file, next);
@@ -409,6 +414,7 @@ static uint64_t next_wakeup(const struct lock_file *file, uint64_t now)
     bool quiet = list_empty(&file->requests) && file->location != LOCK_UNPUBLISHED;
     uint64_t at = now + (quiet ? IDLE_NS : REVIEW_NS);
     if (file->location == LOCK_IN_MOUNT) at = min_u64(at, now + RISKY_IDLE_NS);
+    if (end_of_turn(file, now) > now) at = min_u64(at, end_of_turn(file, now));
     if (file->rpc.not_before > now) at = min_u64(at, file->rpc.not_before);
     list_for_each(l, &file->requests)
     {

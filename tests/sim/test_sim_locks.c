@@ -674,14 +674,18 @@ static void delegate_reading(unsigned mounts)
     assert_int_equal(rig_readers(&rig, 9) & mounts, mounts);
 }
 
-/* The mounts take turns at transactions like those of SQLite. */
-static void write_in_turn(unsigned transactions)
+/* Runs a transaction like those of SQLite. */
+static void write_on(unsigned mount)
 {
     static const unsigned steps[] = {SHARED | HIGH,   SHARED | LOW, UNLOCK | HIGH, EXCLUSIVE | HIGH,
                                      EXCLUSIVE | LOW, SHARED | LOW, UNLOCK | HIGH, UNLOCK};
+    for (size_t step = 0; step < sizeof steps / sizeof *steps; step++, ncalls--) expect(0, mount, 5, 9, steps[step]);
+}
+
+static void write_in_turn(unsigned transactions)
+{
     for (unsigned i = 0; i < transactions; i++) {
-        for (size_t step = 0; step < sizeof steps / sizeof *steps; step++, ncalls--)
-            expect(0, i % RIG_MOUNTS, 5, 9, steps[step]);
+        write_on(i % RIG_MOUNTS);
         sleep_ms(5);
     }
 }
@@ -693,6 +697,33 @@ static void test_writers_in_turn_commit_twice_for_a_transaction(void **state)
     write_in_turn(90);
     assert_in_range(all_changes() - changes, 2 * 90, 3 * 90);
     delegate_reading(ALL_MOUNTS);
+}
+
+/* Each turn begins after the pause that has followed the last recall. */
+static void test_a_writer_that_freezes_between_slow_turns_delays_nobody(void **state)
+{
+    for (unsigned i = 0; i < 6 * RIG_MOUNTS; i++) {
+        const unsigned previous = (i + RIG_MOUNTS - 1) % RIG_MOUNTS;
+        if (i > 3 * RIG_MOUNTS) rig_pause(&rig, previous, true);
+        write_on(i % RIG_MOUNTS);
+        rig_pause(&rig, previous, false);
+        sleep_ms(100);
+    }
+}
+
+static void test_a_busy_writer_keeps_the_table_after_a_recall(void **state)
+{
+    write_on(A);
+    write_on(B);
+    sleep_ms(1000);
+    write_on(A);
+    sleep_ms(1000);
+    const uint64_t changes = all_changes();
+    for (unsigned i = 0; i < 50; i++) {
+        write_on(A);
+        sleep_ms(10);
+    }
+    assert_in_range(all_changes() - changes, 0, 1);
 }
 
 static void test_a_writer_excludes_others_during_its_turn(void **state)
@@ -970,6 +1001,8 @@ int main(void)
         SCENARIO(test_lmdb_never_trusts_the_index_of_another_mount),
         SCENARIO(test_recent_use_of_a_file_does_not_cost_a_sleeper_its_locks),
         SCENARIO(test_writers_in_turn_commit_twice_for_a_transaction),
+        SCENARIO(test_a_writer_that_freezes_between_slow_turns_delays_nobody),
+        SCENARIO(test_a_busy_writer_keeps_the_table_after_a_recall),
         SCENARIO(test_a_writer_excludes_others_during_its_turn),
         SCENARIO(test_readers_share_a_delegation),
         SCENARIO(test_readers_that_never_overlap_share_a_delegation),
