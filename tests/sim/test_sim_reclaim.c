@@ -173,9 +173,11 @@ static void write_coded_file(void)
     AWAIT(is_coded() && has_only_columns_of(FILE_BYTES));
 }
 
+static bool has_moved(void) { return fs_remnants(&state()->fs).moved_index > 0; }
+
 static void expect_intact_without_two(void)
 {
-    assert_true(fs_remnants(&state()->fs).moved_index > 0);
+    assert_true(has_moved());
     assert_int_equal(fs_check(&state()->fs, NULL), 0);
     sim_server_end(w.c, 0, SIM_POWER_CUT);
     sim_server_end(w.c, 3, SIM_POWER_CUT);
@@ -247,6 +249,51 @@ static void test_restarts_and_new_leaders_continue(void **unused)
     }
     AWAIT(is_coded() && has_only_columns_of(FILE_BYTES / 10));
     expect_intact_without_two();
+}
+
+/* The new leader has never heard from the absent member, and gives it up only after ten minutes. */
+static void test_parts_return_after_a_restart_without_one_member(void **unused)
+{
+    write_coded_file();
+    for (unsigned i = 0; i < SERVERS; i++) sim_server_end(w.c, i, SIM_POWER_CUT);
+    for (unsigned i = 1; i < SERVERS; i++) sim_server_start(w.c, i);
+    punch(90);
+    sim_sleep(w.c, 60000);
+    assert_int_equal(fs_remnants(&state()->fs).bytes, 0);
+    sim_server_end(w.c, 3, SIM_POWER_CUT);
+    expect_contents(w.ino);
+}
+
+static void fill_disks_by_other_programs(unsigned count)
+{
+    for (unsigned i = 0; i < SERVERS; i++) sim_disk_occupy(w.c->servers[i].disk, i < count ? DISK_BYTES : 0);
+    sim_sleep(w.c, 10000);
+}
+
+static void test_parts_return_beside_a_full_member(void **unused)
+{
+    write_coded_file();
+    fill_disks_by_other_programs(1);
+    punch(90);
+    AWAIT(fs_remnants(&state()->fs).bytes == 0);
+    sim_sleep(w.c, 10000);
+    sim_server_end(w.c, 2, SIM_POWER_CUT);
+    sim_server_end(w.c, 3, SIM_POWER_CUT);
+    expect_contents(w.ino);
+}
+
+static void test_no_move_costs_a_copy(void **unused)
+{
+    const struct kv_copies four = {.copies = COPIES + 1, .min = 1, .out_after_s = 600};
+    run(kv_op_copies_set(&four, KV_COPIES_SET_ALL));
+    append(FILE_BYTES / 2);
+    AWAIT(is_coded());
+    fill_disks_by_other_programs(2);
+    punch(90);
+    sim_sleep(w.c, 60000);
+    assert_false(has_moved());
+    fill_disks_by_other_programs(0);
+    AWAIT(has_moved());
 }
 
 static void test_no_move_takes_more_space_for_a_week(void **unused)
@@ -332,6 +379,9 @@ int main(void)
         STORY(truncated_values_return),
         STORY(compressed_clones_and_snapshots_stay_shared),
         STORY(restarts_and_new_leaders_continue),
+        STORY(parts_return_after_a_restart_without_one_member),
+        STORY(parts_return_beside_a_full_member),
+        STORY(no_move_costs_a_copy),
         STORY(no_move_takes_more_space_for_a_week),
         STORY(a_full_cluster_regains_large_holes),
         STORY(a_full_cluster_regains_small_holes),

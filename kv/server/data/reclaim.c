@@ -51,8 +51,25 @@ static void continue_in(struct kv__reclaim *r, uint64_t ns)
 
 /* ---- deciding ---- */
 
-/* A backup would keep the old range, and a member that another program has filled could not store the new one. */
-static bool is_paused(struct kv_server *s) { return kv__rewrite_meets_backup(s) || kv__members_full(s).n; }
+/* A member that another program has filled drops its part of the old range, but cannot store the new one. That does no
+ * harm if the other members suffice for all copies. */
+static bool costs_a_copy(struct kv_server *s)
+{
+    const struct kv_copies settings = kv__copies_load(s->store->map);
+    const struct band_members full = kv__members_full(s);
+    struct node_seat seats[RAFT_PEERS_MAX];
+    uint32_t voters = 0, storage = 0, takers = 0;
+    for (uint32_t i = node_seats(s->node, seats); i-- > 0;) {
+        const unsigned flags = kv__member_flags(s->store->map, seats[i].id);
+        voters += seats[i].voter;
+        storage += !(flags & MEMBER_WITNESS);
+        takers += !flags && !band_has(&full, seats[i].id) && kv__member_is_reachable(s, seats[i].id);
+    }
+    return full.n && takers < kv_copies_effective(&settings, voters, storage);
+}
+
+/* A backup would keep the old range. */
+static bool is_paused(struct kv_server *s) { return kv__rewrite_meets_backup(s) || costs_a_copy(s); }
 
 static bool grows(const struct band *b, struct fs_remnant_range range)
 {
