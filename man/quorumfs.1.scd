@@ -442,7 +442,8 @@ each of its members also has *witness* and *disks*.
 	Repeating *on* keeps the values that you omit.
 
 *--after* _TIME_
-	Code the data that is at least this old. At first it is 7d.
+	Code the data that is at least this old. At first it is 7d. Age counts at the earliest from when the cluster
+	first had more members than copies.
 
 *--columns* _K_
 	Use 2, 3 or 4 data columns, or fewer once the members are too few. At first it is *auto*, which gives the most space.
