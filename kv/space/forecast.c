@@ -347,7 +347,9 @@ static struct excess excess_after(const struct budget *old, const struct budget 
     plan_for_each(m, holders)
     {
         uint64_t id = b->members[m].id;
-        const uint64_t usable = plan_minus(budget_usable(b, m), load.narrows ? budget_spared(b, m) : 0);
+        /* Bands change whole, so the last one may not fit in what a member has left. */
+        const uint64_t unused = load.narrows ? budget_spared(b, m) + b->band_bytes : 0;
+        const uint64_t usable = plan_minus(budget_usable(b, m), unused);
         space[m] = max_u64(usable, id == resized_id ? 0 : kept_while_absent(old, id, total));
         if (!b->members[m].disk_bytes && space[m] < total) unknown |= plan_one(m);
     }

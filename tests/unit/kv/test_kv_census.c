@@ -161,6 +161,18 @@ static void a_narrower_code_has_to_fit(void **state)
     assert_int_equal(gib(after((struct forecast_change){.leave = 1}).excess_bytes), 10);
 }
 
+/* Each member may fill 91.9 GiB, so bands of 1 GiB give it 91. That is 455 in all, and the copies would need 459. */
+static void a_return_to_copies_has_to_fit_in_whole_bands(void **state)
+{
+    const struct kv_copies off = {.copies = 3, .min = 1, .out_after_s = 1};
+    begin(3, "01234", 153 * GIB);
+    in.band_bytes_max = GIB;
+    assert_true(after((struct forecast_change){.settings = &off}).excess_bytes > 0);
+    begin(3, "01234", 151 * GIB);
+    in.band_bytes_max = GIB;
+    assert_int_equal(after((struct forecast_change){.settings = &off}).excess_bytes, 0);
+}
+
 static void a_lost_or_smaller_disk_changes_no_code(void **state)
 {
     begin(3, "01234", 3 * GIB);
@@ -191,6 +203,7 @@ int main(void)
         cmocka_unit_test(the_last_k_columns_are_last_copies),
         cmocka_unit_test(foresees_the_gain),
         cmocka_unit_test(a_narrower_code_has_to_fit),
+        cmocka_unit_test(a_return_to_copies_has_to_fit_in_whole_bands),
         cmocka_unit_test(a_lost_or_smaller_disk_changes_no_code),
         cmocka_unit_test(a_successor_needs_space_for_one_column),
     };
