@@ -205,13 +205,15 @@ static struct mapping *get_for(struct mount *m, const struct handle *h)
     return f;
 }
 
+static void consider_guards(struct mount *m, uint64_t ino, pid_t thread)
+{
+    list_for_each(l, &m->locks.mappings->files) consider_guard(m, mapping_of(l), ino, thread);
+}
+
 void mount__mappings_note_locker(struct mount *m, const struct handle *h, pid_t thread)
 {
-    struct mappings *all = m->locks.mappings;
-    const uint64_t ino = h->node->ino;
-    if (mount__mapping_find(m, ino)) note_own_locks(m, get_for(m, h));
-    if (is_index(m, h)) return;
-    list_for_each(l, &all->files) consider_guard(m, mapping_of(l), ino, thread);
+    if (mount__mapping_find(m, h->node->ino)) note_own_locks(m, get_for(m, h));
+    if (!is_index(m, h)) consider_guards(m, h->node->ino, thread);
 }
 
 void mount__mappings_note_request(struct mount *m, const struct handle *h, pid_t thread, const struct kv_lock *lock)
@@ -344,6 +346,49 @@ void mount__mappings_send(void *mount, struct kv_call *call)
         if (releases && f->exposed && may_be_dirty(m, f)) mount__sweep(m, f, SWEEP_ALL);
     }
     mount__sweeps_send(m, call);
+}
+
+/* Returns 0 unless the name belongs to a file that programs lock. */
+static uint64_t lock_file_named(const struct mount *m, const struct buf *dentry)
+{
+    const uint64_t ino = dentry->n ? mount__dentry_get(&m->nodes.dentries, buf_slice(dentry)) : 0;
+    return ino && kv_locks_in_use(m->locks.client, ino) ? ino : 0;
+}
+
+/* Returns the file with the next higher number whose dirty pages the lock file protects, or `next` if that is lower. */
+static struct node *next_guarded(const struct mount *m, uint64_t lock_file, uint64_t after, struct node *next)
+{
+    list_for_each(l, &m->locks.mappings->files)
+    {
+        const struct mapping *f = mapping_of(l);
+        if (f->ino <= after || f->ino == lock_file || (next && next->ino < f->ino)) continue;
+        if (mapping_is_guarded_by(f, lock_file) && may_be_dirty(m, f)) next = mount__node_find(m, f->ino);
+    }
+    return next;
+}
+
+/* r->off is the number of the last file. A sweep could wait for an inode lock that the caller holds. */
+static void flush_next_guarded(struct request *r)
+{
+    r->node = NULL;
+    for (unsigned i = 0; i < 2; i++) {
+        const uint64_t lock_file = lock_file_named(r->m, &r->dentry[i]);
+        if (lock_file) r->node = next_guarded(r->m, lock_file, r->off, r->node);
+    }
+    if (!r->node) return r->overwrite.resume(r);
+    r->off = r->node->ino;
+    mount__refresh_range(r, 0, r->node->pages.size, flush_next_guarded);
+}
+
+void mount__mappings_before_removal(struct request *r, void (*resume)(struct request *r))
+{
+    for (unsigned i = 0; i < 2; i++) {
+        const uint64_t lock_file = lock_file_named(r->m, &r->dentry[i]);
+        if (lock_file) consider_guards(r->m, lock_file, fuse_req_ctx(r->req)->pid);
+    }
+    r->off = 0;
+    r->overwrite.resume = resume;
+    flush_next_guarded(r);
 }
 
 /* ---- losses ---- */

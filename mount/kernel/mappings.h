@@ -107,6 +107,9 @@ void mount__mappings_note_locker(struct mount *m, const struct handle *h, pid_t 
 /* Calls r->finish() when the mappings are ready for a lock that has been granted on r->node, whose own stale pages
  * have been dropped. */
 void mount__mappings_enter(struct request *r, bool exclusive);
+/* For an UNLINK or RENAME. The next program will lock another file of that name, so no recall announces it. This calls
+ * resume() once the stores that the old file's locks protect have been written. */
+void mount__mappings_before_removal(struct request *r, void (*resume)(struct request *r));
 /* The callback `send` of the lock client. */
 void mount__mappings_send(void *mount, struct kv_call *call);
 /* The mount has lost a lock on the file. */

@@ -1,5 +1,6 @@
 /* ops_name.c - operations on names: lookup, forget, mknod and its kin, link, unlink, rmdir, rename, readlink. */
 #include "mount/kernel/checks.h"
+#include "mount/kernel/mappings.h"
 #include "mount/nested.h"
 #include "mount/ops/access.h"
 #include "mount/ops/ops.h"
@@ -264,13 +265,15 @@ static void finish_removal(struct request *r, const struct kv_reply *reply)
     mount__reply_err(r, reply->status);
 }
 
+static void order_removal(struct request *r) { mount__order_before_removal(r, mount__send); }
+
 static void send_removal(struct request *r)
 {
     bool renames = r->call.op.code == KV_RENAME;
     if (r->dentry[0].n == 0 || (renames && r->dentry[1].n == 0)) return mount__send(r); /* A name is too long. */
     r->call.op.name = name_in(&r->dentry[0]);
     if (renames) r->call.op.name2 = name_in(&r->dentry[1]);
-    mount__order_before_removal(r, mount__send);
+    mount__mappings_before_removal(r, order_removal);
 }
 
 void mount__op_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)

@@ -31,10 +31,23 @@ def sync():
     views[0].flush()
 
 
+def count():
+    views[0][0] += 1
+
+
+def move_away(path):
+    os.rename(path, path + ".old")
+
+
+def replace(path):
+    Path(path + ".new").touch()
+    os.rename(path + ".new", path)
+
+
 def count_under_locks(fd, rounds):
     for _ in range(rounds):
         lock(fd, "posix", WRITE, True, 0, 1)
-        views[0][0] += 1
+        count()
         lock(fd, "posix", UNLOCK, False, 0, 1)
 
 
@@ -150,13 +163,13 @@ class Mappings(unittest.TestCase):
         bystander.call(store, 0, b"x")
         for mapper, guard in zip((first, second, reader), (*guards, guards[1])):
             mapper.fd = mapper.open(guard)
-        for count, mapper in enumerate([first, second] * 3):
+        for turn, mapper in enumerate([first, second] * 3):
             mapper.take("flock", WRITE, True)
-            self.assertEqual(mapper.call(load, 0, count + 1), b"x" * count + b".")
-            mapper.call(store, count, b"x")
+            self.assertEqual(mapper.call(load, 0, turn + 1), b"x" * turn + b".")
+            mapper.call(store, turn, b"x")
             mapper.take("flock", UNLOCK)
             reader.take("flock", READ, True)
-            self.assertEqual(reader.call(load, count, 1), b"x")
+            self.assertEqual(reader.call(load, turn, 1), b"x")
             reader.take("flock", UNLOCK)
         self.assertEqual(Path(SECOND, self.name + "-other").read_bytes()[:1], b".")
 
@@ -198,6 +211,30 @@ class Mappings(unittest.TestCase):
                 if not parent_stays:
                     first.child.join()
                 self.count_under_lock_file(first, second)
+
+    def test_a_lock_file_that_its_holder_removes_passes_stores_on(self):
+        removals = {"unlink": os.unlink, "rename": move_away, "replace": replace}
+        for name, remove in removals.items():
+            with self.subTest(removal=name):
+                first, second = self.pair("-" + name)
+                for mapper, mount in [(first, FIRST), (second, SECOND)] * 2:
+                    path = f"{mount}/{self.name}-{name}.lock"
+                    mapper.fd = mapper.open(path)
+                    mapper.take("flock", WRITE, True)
+                    mapper.call(count)
+                    self.assertIsNone(mapper.call(remove, path))
+                    mapper.call(os.close, mapper.fd)
+                self.assertEqual(second.call(load, 0, 1)[0], ord(".") + 4)
+
+    def test_a_mapped_file_can_replace_the_locked_one(self):
+        size = 128 * PAGE
+        old, new = self.create(), self.create(".new", size)
+        first = Process(old[0])
+        self.assertEqual(first.lock("flock", WRITE), "ok")
+        first.call(map_file, first.open(new[0]), mmap.ACCESS_WRITE)
+        first.call(store, 0, b"x" * size)
+        self.assertIsNone(first.call(os.rename, new[0], old[0]))
+        self.assertEqual(self.contents(size).count(b"x"), size)
 
     def test_a_lock_file_has_ranges_that_share_a_page(self):
         for loaded in True, False:

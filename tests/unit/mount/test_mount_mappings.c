@@ -82,6 +82,17 @@ static void test_lock_file_protects_the_mapping(void **state)
     pass_on(F_UNLCK);
 }
 
+static void test_removing_a_lock_file_writes_pages_back(void **state)
+{
+    ok(a.lock_fd = open(on(0, "removed"), O_RDWR | O_CREAT, 0600));
+    lock(&a, F_WRLCK, WHOLE);
+    a.page[0] = 'a';
+    ok(unlink(on(0, "removed")));
+    ok(b.lock_fd = open(on(1, "removed"), O_RDWR | O_CREAT, 0600));
+    lock(&b, F_WRLCK, WHOLE);
+    assert_int_equal(b.page[0], 'a');
+}
+
 static void test_ranges_share_a_page(void **state)
 {
     lock(&a, F_WRLCK, 0);
@@ -150,6 +161,7 @@ int main(void)
         mapped_test(test_recall_writes_pages_back),
         mapped_test(test_downgrade_writes_pages_back),
         mapped_test(test_lock_file_protects_the_mapping),
+        mapped_test(test_removing_a_lock_file_writes_pages_back),
         mapped_test(test_ranges_share_a_page),
         mapped_test(test_lost_delegation_spares_a_clean_mapping),
         mapped_test(test_lost_lock_stops_page_faults),
