@@ -28,7 +28,7 @@ struct handle {
     uint64_t read_end;                /* of LOCALITY_IOC_READ_END; a restart forgets it */
     uint64_t first_size;              /* kernel/growing.c */
     bool is_advised;
-    pid_t opener;                     /* a thread, or 0 after a restart */
+    uint64_t opener;                  /* its SLOT_OPENER */
 };
 
 /* ---- files without a name (owed.c) ---- */

@@ -77,6 +77,15 @@ pid_t thread__describe(pid_t thread, char name[PROC_NAME_MAX])
     return status.process;
 }
 
+/* /proc/PID/exe and /proc/PID/stat would be exact, but they can wait for an execve(2) that waits for this mount. */
+pid_t thread__program(pid_t thread, uint64_t *program)
+{
+    struct proc_status status;
+    if (!proc_status(thread, &status)) return 0;
+    *program = status.code_kib;
+    return status.process;
+}
+
 pid_t thread__process(pid_t thread)
 {
     char name[PROC_NAME_MAX];

@@ -35,6 +35,9 @@ pid_t thread__process(pid_t thread);
 bool thread__find_above(pid_t thread, pid_t *out);
 /* Returns its process and stores its name, or returns 0. */
 pid_t thread__describe(pid_t thread, char name[PROC_NAME_MAX]);
+/* Returns its process and stores a number that differs between most programs, or returns 0. Unlike the name, that
+ * number cannot be changed by the program. */
+pid_t thread__program(pid_t thread, uint64_t *program);
 /* Stores whether it is a thread of the kernel's NFS server. Returns false for an unseen thread. */
 bool thread__find_nfs_server(pid_t thread, bool *out);
 bool thread__belongs_to(pid_t thread, pid_t process);

@@ -9,6 +9,8 @@
 #define ORIGINALS_SHARE     8U /* of the cache */
 #define ORIGINALS_BYTES_MIN ((uint64_t)4 * MIB)
 
+enum lock_use { USE_NONE, USE_LOCKS, USE_WRITES_PART }; /* of a handle, so far */
+
 /* ---- the table ---- */
 
 static struct slot *record_of(const struct mount *m, const struct mapping *f)
@@ -96,6 +98,29 @@ static struct file_opener *find_opener(const struct mapping *f, uint64_t handle)
     return NULL;
 }
 
+static pid_t opener_id(const struct mount *m, const struct handle *h)
+{
+    return (pid_t)mount__slot(&m->ledger, h->opener)->pid;
+}
+
+static void record_opener(struct mount *m, struct handle *h, pid_t thread)
+{
+    const struct slot record = {.kind = SLOT_OPENER, .target = h->id, .pid = (uint32_t)thread};
+    h->opener = mount__slot_new(&m->ledger, record, NULL);
+}
+
+/* If the opening thread has ended before it was examined, `user` stands in for it. */
+static struct file_opener identify_opener(struct mount *m, const struct handle *h, pid_t user)
+{
+    struct slot *record = mount__slot(&m->ledger, h->opener);
+    if (record->detail) return (struct file_opener){h->id, (pid_t)record->pid, record->detail};
+    struct file_opener opener = users__opener(h->id, (pid_t)record->pid);
+    if (!opener.process) opener = users__opener(h->id, user);
+    if (opener.process) record->pid = (uint32_t)opener.process;
+    record->detail = opener.program;
+    return opener;
+}
+
 static void add_opener(struct mapping *f, struct file_opener opener)
 {
     f->openers = xrealloc(f->openers, (f->opener_count + 1) * sizeof opener);
@@ -125,9 +150,10 @@ static bool is_used_by(struct mappings *all, struct mapping *f, pid_t thread)
     if (locker->is_nfs_server) return false;
     for (size_t i = 0; i < f->opener_count; i++) {
         const struct file_opener *opener = &f->openers[i];
-        const bool shares = users__share_mappings(opener, locker);
-        if ((shares || !opener->process) && is_locking(all, opener->handle)) return false;
-        used |= shares;
+        if (!is_locking(all, opener->handle))
+            used = used || users__share_mappings(opener, locker);
+        else if (opener->process == locker->lineage[0])
+            return false;
     }
     for (unsigned i = 0; !used && !f->has_locks && i < min_u64(f->next_user, MAPPING_USERS); i++)
         used = process_of(&f->users[i]) == locker->lineage[0];
@@ -183,16 +209,14 @@ static void consider_earlier_locks(struct mount *m, struct mapping *f)
 static void note_openers(struct mount *m, struct mapping *f, const struct handle *h, pid_t thread)
 {
     struct file_opener *known = find_opener(f, h->id);
-    if (known && !known->process) *known = users__opener(h->id, thread);
+    if (known && !known->process) *known = identify_opener(m, h, thread);
     if (known) return;
-    const struct file_opener opener = users__opener(h->id, h->opener);
-    add_opener(f, opener.process ? opener : users__opener(h->id, thread));
+    add_opener(f, identify_opener(m, h, thread));
     list_for_each(l, &m->handles)
     {
         const struct handle *other = container_of(l, struct handle, link);
         if (f->opener_count >= h->node->handles) break;
-        if (other->node == h->node && !find_opener(f, other->id))
-            add_opener(f, users__opener(other->id, other->opener));
+        if (other->node == h->node && !find_opener(f, other->id)) add_opener(f, identify_opener(m, other, 0));
     }
     if (f->opener_count > 1 || mount__slot(&m->ledger, h->id)->writable) consider_earlier_locks(m, f);
 }
@@ -216,13 +240,20 @@ void mount__mappings_note_locker(struct mount *m, const struct handle *h, pid_t 
     if (!is_index(m, h)) consider_guards(m, h->node->ino, thread);
 }
 
+static void note_lock_use(struct mount *m, const struct handle *h, pid_t thread, enum lock_use use)
+{
+    struct omap *locking = m->locks.mappings->locking;
+    const bool writes_part = use == USE_WRITES_PART;
+    if (!writes_part && is_locking(m->locks.mappings, h->id)) return;
+    omap_put(locking, slice_of(&h->id, sizeof h->id), slice_of(&thread, writes_part ? sizeof thread : 0));
+    mount__slot(&m->ledger, h->opener)->lock_use = (uint8_t)use;
+}
+
 void mount__mappings_note_request(struct mount *m, const struct handle *h, pid_t thread, const struct kv_lock *lock)
 {
-    struct mappings *all = m->locks.mappings;
     const bool is_part = lock->first > 0 || lock->last < KV_LOCK_EOF;
     const bool writes_part = is_part && lock->type == KV_LOCK_EXCLUSIVE && !is_index(m, h);
-    if (writes_part || !is_locking(all, h->id))
-        omap_put(all->locking, slice_of(&h->id, sizeof h->id), slice_of(&thread, writes_part ? sizeof thread : 0));
+    note_lock_use(m, h, thread, writes_part ? USE_WRITES_PART : USE_LOCKS);
     mount__mappings_note_locker(m, h, thread);
 }
 
@@ -239,7 +270,7 @@ bool mount__mapping_shares_writing(const struct mount *m, const struct mapping *
 
 void mount__mappings_open(struct mount *m, struct handle *h, pid_t thread)
 {
-    h->opener = thread;
+    record_opener(m, h, thread);
     if (!h->node->pages.fills || fs_tag_of(h->node->ino)) return;
     struct mapping *f = get_for(m, h);
     add_user(f, thread);
@@ -250,6 +281,7 @@ void mount__mappings_close(struct mount *m, const struct handle *h)
 {
     struct mapping *f = mount__mapping_find(m, h->node->ino);
     omap_del(m->locks.mappings->locking, slice_of(&h->id, sizeof h->id));
+    mount__slot_free(&m->ledger, h->opener);
     if (!f) return;
     struct file_opener *opener = find_opener(f, h->id);
     if (opener) *opener = f->openers[--f->opener_count];
@@ -283,7 +315,7 @@ void mount__mappings_fill(struct request *r, struct slice data)
     const struct handle *h = mount__slot_object(&m->ledger, r->fi.fh);
     if (fs_tag_of(r->node->ino)) return;
     struct mapping *f = get_for(m, h);
-    add_user(f, h->opener);
+    add_user(f, opener_id(m, h));
     add_user(f, fuse_req_ctx(r->req)->pid);
     note_openers(m, f, h, fuse_req_ctx(r->req)->pid);
     f->exposed += r->size;
@@ -464,11 +496,30 @@ static void adopt_record(struct mount *m, uint64_t slot, bool crashed)
     mount__sweep(m, f, SWEEP_ALL);
 }
 
+static void adopt_opener(struct mount *m, uint64_t slot)
+{
+    const struct slot *record = mount__slot(&m->ledger, slot), *file = mount__slot_find(&m->ledger, record->target);
+    struct handle *h = file && file->kind == SLOT_FILE ? mount__slot_object(&m->ledger, record->target) : NULL;
+    if (!h || h->opener) return mount__slot_free(&m->ledger, slot);
+    h->opener = slot;
+    if (record->lock_use) note_lock_use(m, h, (pid_t)record->pid, record->lock_use);
+}
+
+/* Earlier releases have recorded no openers. */
+static void adopt_unknown_opener(struct mount *m, struct handle *h)
+{
+    record_opener(m, h, 0);
+    if (kv_locks_in_use(m->locks.client, h->node->ino)) note_lock_use(m, h, 0, USE_LOCKS);
+}
+
 void mount__mappings_take_over(struct mount *m, bool crashed)
 {
+    for (uint32_t i = 0; i < m->ledger.count; i++)
+        if (m->ledger.slots[i].kind == SLOT_OPENER) adopt_opener(m, mount__slot_id(&m->ledger, i));
     list_for_each(l, &m->handles)
     {
-        const struct handle *h = container_of(l, struct handle, link);
+        struct handle *h = container_of(l, struct handle, link);
+        if (!h->opener) adopt_unknown_opener(m, h);
         if (h->node->pages.fills && !fs_tag_of(h->node->ino)) get(m, h->node->ino)->is_index |= is_index(m, h);
     }
     for (uint32_t i = 0; i < m->ledger.count; i++)
@@ -476,10 +527,9 @@ void mount__mappings_take_over(struct mount *m, bool crashed)
     list_for_each(l, &m->handles)
     {
         const struct handle *h = container_of(l, struct handle, link);
-        if (mount__mapping_find(m, h->node->ino)) get_for(m, h);
-        if (kv_locks_in_use(m->locks.client, h->node->ino))
-            omap_put(m->locks.mappings->locking, slice_of(&h->id, sizeof h->id), slice_str(""));
+        if (mount__mapping_find(m, h->node->ino)) add_opener(get_for(m, h), identify_opener(m, h, 0));
     }
+    list_for_each(l, &m->locks.mappings->files) consider_earlier_locks(m, mapping_of(l));
 }
 
 void mount__mappings_save(const struct mount *m, struct buf *out)
@@ -494,27 +544,9 @@ void mount__mappings_save(const struct mount *m, struct buf *out)
         put_slice32(out, buf_slice(&f->guards));
         put_u8(out, users);
         for (unsigned i = 0; i < users; i++) put_u32(out, (uint32_t)f->users[i].thread);
-        put_u32(out, (uint32_t)f->opener_count);
-        for (size_t i = 0; i < f->opener_count; i++) {
-            put_u64(out, f->openers[i].handle);
-            put_u32(out, (uint32_t)f->openers[i].process);
-            put_bytes(out, slice_of(f->openers[i].name, PROC_NAME_MAX));
-        }
         originals__save(&f->originals, out);
     }
     put_u64(out, 0);
-}
-
-static void load_openers(struct mapping *f, struct reader *in)
-{
-    for (uint32_t count = get_u32(in); count > 0; count--) {
-        struct file_opener opener = {.handle = get_u64(in)};
-        opener.process = (pid_t)get_u32(in);
-        const struct slice name = get_bytes(in, PROC_NAME_MAX);
-        if (in->bad) return;
-        memcpy(opener.name, name.p, name.n);
-        add_opener(f, opener);
-    }
 }
 
 void mount__mappings_load(struct mount *m, struct reader *in)
@@ -530,7 +562,6 @@ void mount__mappings_load(struct mount *m, struct reader *in)
         in->bad |= guards.n % sizeof ino != 0;
         if (!in->bad) put_bytes(&f->guards, guards);
         for (unsigned users = get_u8(in); users > 0; users--) add_user(f, (pid_t)get_u32(in));
-        load_openers(f, in);
         originals__restore(&f->originals, in);
         m->locks.mappings->original_bytes += originals__bytes(&f->originals);
     }

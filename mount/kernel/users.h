@@ -10,14 +10,14 @@
 /* The process that has opened a handle. The kernel keeps the handle for as long as any process maps it. */
 struct file_opener {
     uint64_t handle;
-    pid_t process; /* 0 if it is unknown */
-    char name[PROC_NAME_MAX];
+    pid_t process;    /* 0 if it is unknown */
+    uint64_t program; /* of thread__program() */
 };
 
 struct file_locker {
     pid_t thread;
-    pid_t lineage[LOCKER_GENERATIONS]; /* its process, and then the ancestors that have the same name */
-    char name[PROC_NAME_MAX];
+    pid_t lineage[LOCKER_GENERATIONS]; /* its process, and then the ancestors that run the same program */
+    uint64_t program;
     bool is_nfs_server;
 };
 

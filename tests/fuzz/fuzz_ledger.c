@@ -99,6 +99,7 @@ void fuzz_seeds(void (*emit)(struct slice seed))
         if (kind != SLOT_HOLDER)
             mount__slot_new(&m.ledger, (struct slot){.kind = (uint8_t)kind, .target = 6, .change = 2}, NULL);
     mount__slot_new(&m.ledger, (struct slot){.kind = SLOT_MAPPING, .target = 5}, NULL);
+    mount__slot_new(&m.ledger, (struct slot){.kind = SLOT_OPENER, .target = file, .lock_use = 2}, NULL);
     for (uint8_t version = 0; version <= MOUNT_LEDGER_VERSION; version++) {
         for (unsigned committed = 1; committed <= 2; committed++) {
             put_u8(&seed, SLOTS);

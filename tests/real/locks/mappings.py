@@ -1,5 +1,6 @@
 """Mappings under locks on the mounts FIRST and SECOND. FIRST.pid and FIRST.log belong to the first. No test calls msync
 to pass stores on."""
+import ctypes
 import json
 import mmap
 import os
@@ -67,6 +68,11 @@ def continue_in_child(parent_stays):
             os.wait()
         os._exit(0)
     return os.getpid()
+
+
+def rename_process():
+    set_name = 15
+    assert ctypes.CDLL(None).prctl(set_name, b"worker: idle") == 0
 
 
 def commits():
@@ -210,7 +216,40 @@ class Mappings(unittest.TestCase):
                 self.addCleanup(os.kill, first.call(continue_in_child, parent_stays), signal.SIGKILL)
                 if not parent_stays:
                     first.child.join()
+                first.call(rename_process)
                 self.count_under_lock_file(first, second)
+
+    def test_a_lock_file_works_with_pages_from_before_a_crash(self):
+        first, second = self.pair()
+        crash_first()
+        self.count_under_lock_file(first, second)
+
+    def test_a_lock_file_works_with_pages_that_another_program_loads_after_a_restart(self):
+        restarts = {"crash": crash_first, "upgrade": lambda: quorumfs("mount", "--upgrade", FIRST)}
+        for name, restart in restarts.items():
+            with self.subTest(restart=name):
+                first, second, other, _ = (Mapper(path) for path in self.create("-" + name) * 2)
+                restart()
+                other.call(load, 0, 1)
+                self.count_under_lock_file(first, second)
+
+    def test_a_lock_file_works_in_the_child_of_a_process_that_locks_the_data(self):
+        first, second = self.pair()
+        self.assertEqual(first.call(lock, first.open(f"{FIRST}/{self.name}"), "flock", READ), "ok")
+        self.addCleanup(os.kill, first.call(continue_in_child, True), signal.SIGKILL)
+        self.count_under_lock_file(first, second)
+
+    def test_ranges_of_a_lock_file_share_a_page_after_a_crash(self):
+        mappers = [Mapper(path) for path in self.create()]
+        for at, (mapper, guard) in enumerate(zip(mappers, self.create(".lock"))):
+            mapper.fd = mapper.open(guard)
+            mapper.take("posix", WRITE, True, at, 1)
+        crash_first()
+        for at, mapper in enumerate(mappers):
+            mapper.call(store, at, b"x")
+        for mapper in reversed(mappers):
+            mapper.take("posix", UNLOCK)
+        self.assertEqual(self.contents(3), b"xx.")
 
     def test_a_lock_file_that_its_holder_removes_passes_stores_on(self):
         removals = {"unlink": os.unlink, "rename": move_away, "replace": replace}
