@@ -296,6 +296,14 @@ static void answered(struct kv_server *s, const struct kv__pending *p)
     kv__group_applied(&s->batches->group, p->n, next ? next->n : 0, now - p->proposed, now);
 }
 
+/* A write may be waiting for the space of such a snapshot, so the sweep must not wait for the next tick. */
+static bool may_expire_snapshot(const struct kv__pending *p)
+{
+    for (uint32_t i = 0; p && i < p->n; i++)
+        if (p->waiters[i].code == KV_SNAPSHOT_DUE) return true;
+    return false;
+}
+
 void kv__propose_apply(struct kv_server *s, uint64_t index, uint64_t term, struct slice entry)
 {
     struct list *l = s->batches->inflight.next;
@@ -311,12 +319,12 @@ void kv__propose_apply(struct kv_server *s, uint64_t index, uint64_t term, struc
     }
     if (p) kv__traffic_commit(&s->traffic, entry.n, clock_now(s->clock) - p->proposed);
     s->batches->applying = p;
-    bool sweeping = s->batches->sweeping;
+    bool sweeps = s->batches->sweeping || may_expire_snapshot(p);
     int err = kv__store_apply(s->store, index, entry);
     s->batches->applying = NULL;
     if (p && list_empty(&s->batches->inflight)) answered(s, p);
     if (p) kv__pending_free(s, p);
-    if (sweeping && !s->batches->sweeping) propose_sweep(s);
+    if (sweeps) propose_sweep(s);
     if (err)
         s->config.fatal(s->config.fatal_arg, err,
                         "cannot decode a log entry; if a newer version wrote it, upgrade this node");
