@@ -304,7 +304,7 @@ void raft__log_timers(struct log *log)
 bool log_idle(const struct log *log)
 {
     bool entries = log->w.next <= log->last && !log->w.nospace && !log->failed;
-    bool begun = log->started || list_empty(&log->ops);
+    bool begun = log->w.started || list_empty(&log->ops);
     return begun && log->inflight == 0 && !entries && !log->meta.want && !log->ckpt && list_empty(&log->late) &&
            list_empty(&log->jobs) && list_empty(&log->block_reads) && list_empty(&log->pay.queue) && list_empty(&log->pay.written);
 }

@@ -72,14 +72,13 @@ static struct seg_op *op_new(struct log *log, enum disk_op what, void (*end)(str
 /* log_open() leaves its operations to the loop's first turn: a start that fails has nothing under way. */
 static void op_submit(struct seg_op *op)
 {
-    if (op->log->started) raft__submit(op->log, &op->io);
+    if (op->log->w.started) raft__submit(op->log, &op->io);
 }
 
 void raft__log_start(struct log *log)
 {
-    if (log->started) return;
-    log->started = true;
-    log->w.started = clock_now(log->clock);
+    if (log->w.started) return;
+    log->w.started = max_u64(clock_now(log->clock), 1);
     list_for_each(l, &log->ops) op_submit(container_of(l, struct seg_op, link));
 }
 
@@ -491,6 +490,13 @@ void raft__seg_housekeep(struct log *log)
     }
 }
 
+/* The margin keeps a log at the limit from flapping. It ends, or a passing shortage would decide for good. Space that
+ * deletions have freed is there to stay, so it needs none. */
+bool raft__keeps_margin(const struct log *log)
+{
+    return log->space_at < log->w.margin_until && log->live_total + log->cfg.segment_bytes / 2 > log->w.peak_live;
+}
+
 void raft__space_check(struct log *log)
 {
     uint64_t total, avail;
@@ -507,9 +513,9 @@ void raft__space_check(struct log *log)
     /* What of it is being written takes its space already, and the one that it replaces leaves some as soon as it is gone. */
     next -= min_u64(next, log->reserve.leaving);
     uint64_t reserve = (3 + spares) * log->cfg.segment_bytes + next - raft__cushion_bytes(log), need = reserve;
-    /* The margin keeps a log at the limit from flapping. It ends, or a passing shortage would decide for good. */
+    log->w.peak_live = max_u64(log->space_at < log->w.margin_until ? log->w.peak_live : 0, log->live_total);
     if (avail < need) log->w.margin_until = log->space_at + MARGIN_NS;
-    if (log->space_at < log->w.margin_until) need += log->cfg.segment_bytes;
+    if (raft__keeps_margin(log)) need += log->cfg.segment_bytes;
     bool tight = log_tight(log), full = avail < need || log->denied || log->lane.stalled;
     log->room = full ? 0 : (avail - need) / 2; /* the rest may be lost at segments' ends: an entry goes to one, if it can */
     raft__data_limit(log, reserve);

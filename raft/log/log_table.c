@@ -178,7 +178,7 @@ uint64_t log_dead_bytes(const struct log *log)
 uint64_t log_full_margin(struct log *log)
 {
     bool is_deducted = !log_room(log) || log->room;
-    return is_deducted && log->space_at < log->w.margin_until ? log->cfg.segment_bytes : 0;
+    return is_deducted && raft__keeps_margin(log) ? log->cfg.segment_bytes : 0;
 }
 
 /* A full log has also used some of the space that log_room() keeps back. */

@@ -20,6 +20,8 @@ enum { SEGMENT = 128 * KIB, WRITE_BYTES = 15000, FILE_BYTES = 80 * WRITE_BYTES, 
 enum { SERVERS = 3, FILES_MAX = 64, KEPT_MAX = 12, STEPS = 40, PATIENCE_MS = 60000, OUT_AFTER_S = 120 };
 /* A member's capacity follows its open and spare segments. */
 enum { NOISE = 4 * SEGMENT };
+enum { LARGE_SEGMENT = 4 * SEGMENT };
+enum { PAYLOAD_BYTES = 48 * KIB }; /* Such writes go to payload segments, which are freed without compaction. */
 
 struct party {
     unsigned proc;
@@ -189,18 +191,20 @@ static uint64_t create(const char *name)
 }
 
 /* Returns the longest time that one write has taken. */
-static uint64_t fill(uint64_t ino, uint64_t bytes)
+static uint64_t fill_by(uint64_t ino, uint64_t bytes, uint64_t step)
 {
-    static const uint8_t data[WRITE_BYTES] = {1};
+    static const uint8_t data[PAYLOAD_BYTES] = {1};
     uint64_t longest_ms = 0;
-    for (uint64_t off = 0; off < bytes; off += WRITE_BYTES) {
+    for (uint64_t off = 0; off < bytes; off += step) {
         uint64_t began = now_ms();
-        struct slice part = slice_of(data, min_u64(WRITE_BYTES, bytes - off));
+        struct slice part = slice_of(data, min_u64(step, bytes - off));
         run((struct kv_op){.code = KV_WRITE, .ino = ino, .off = off, .data = part});
         longest_ms = max_u64(longest_ms, now_ms() - began);
     }
     return longest_ms;
 }
+
+static uint64_t fill(uint64_t ino, uint64_t bytes) { return fill_by(ino, bytes, WRITE_BYTES); }
 
 static const char *name_of(unsigned file)
 {
@@ -511,6 +515,47 @@ static void a_recorder_pauses_briefly(uint64_t seed)
     end();
 }
 
+/* The snapshot frees a single segment, which is no more than the margin of a log that has been full. */
+static void a_small_snapshot_makes_space_at_once(uint64_t seed)
+{
+    static const uint8_t data[PAYLOAD_BYTES] = {1};
+    begin_with(seed, __func__, KV_COPIES_AUTO, 0, LARGE_SEGMENT);
+    fill_by(create("old"), LARGE_SEGMENT + PAYLOAD_BYTES, PAYLOAD_BYTES);
+    schedule(3600, 2);
+    sim_sleep(w.c, 2000);
+    run(on_name(KV_UNLINK, "old"));
+    uint32_t id = leader_fs()->newest.id;
+    run(kv_op_snapshot_hold(id));
+    struct kv_op write = {.code = KV_WRITE, .ino = create("large"), .data = slice_of(data, sizeof data)};
+    for (uint64_t before = 1; write.off != before; sim_sleep(w.c, 5000)) {
+        before = write.off;
+        while (ask(&w.a, write) == 0) write.off += sizeof data;
+    }
+    assert_int_equal(w.a.status, -ENOSPC);
+    run(kv_op_snapshot_unhold(id));
+    sim_sleep(w.c, 5000 + 300 * seed); /* to anywhere between two ticks */
+    uint64_t began = now_ms();
+    run(write);
+    REQUIRE(!leader_fs()->newest.id);
+    assert_in_range(now_ms() - began, 1, 500);
+    end();
+}
+
+/* The margin that reservations need is open to plain writes. It does not grow with the disks. */
+static void writes_end_a_few_segments_beyond_zero(uint64_t seed)
+{
+    static const uint8_t data[WRITE_BYTES] = {1};
+    begin_with(seed, __func__, copies_for(seed), 0, LARGE_SEGMENT);
+    for (unsigned i = 0; i < SERVERS; i++) sim_disk_capacity(w.c->servers[i].disk, (1 + seed % 2) * DISK_BYTES / 2);
+    sim_sleep(w.c, 4000);
+    for (unsigned file = 0; df() > 0; file++, sim_sleep(w.c, 1500)) fill(create(name_of(file)), df() / 2 + WRITE_BYTES);
+    struct kv_op write = {.code = KV_WRITE, .ino = create("beyond"), .data = slice_of(data, sizeof data)};
+    while (ask(&w.a, write) == 0) write.off += sizeof data;
+    assert_int_equal(w.a.status, -ENOSPC);
+    assert_in_range(write.off, 0, 5ULL * LARGE_SEGMENT);
+    end();
+}
+
 /* Slow disks keep the logs full for a while after a deletion. */
 static void dead_data_is_used_before_snapshots(uint64_t seed)
 {
@@ -568,7 +613,7 @@ static void a_late_report_shows_at_once(uint64_t seed)
 static void a_fast_writer_waits_for_compaction(uint64_t seed)
 {
     enum { STRIDE = 8 * WRITE_BYTES, OLD_BYTES = 18 * FILE_BYTES };
-    begin_with(seed, __func__, seed % 2 ? KV_COPIES_AUTO : KV_COPIES_ALL, 0, 4 * SEGMENT);
+    begin_with(seed, __func__, seed % 2 ? KV_COPIES_AUTO : KV_COPIES_ALL, 0, LARGE_SEGMENT);
     struct kv_op punch = {.code = KV_FALLOCATE,
                           .flags = FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
                           .ino = create("old"),
@@ -685,6 +730,8 @@ SCENARIO(a_member_counts_until_it_is_given_up, 1)
 SCENARIO(a_restart_forgets_no_capacity, 1)
 SCENARIO(data_disks_count_through_restarts, 3)
 SCENARIO(a_recorder_pauses_briefly, 3)
+SCENARIO(a_small_snapshot_makes_space_at_once, 3)
+SCENARIO(writes_end_a_few_segments_beyond_zero, 2)
 SCENARIO(dead_data_is_used_before_snapshots, 1)
 SCENARIO(fast_deletions_show_at_once, 3)
 SCENARIO(a_late_report_shows_at_once, 1)
@@ -708,6 +755,8 @@ int main(void)
         cmocka_unit_test(test_a_restart_forgets_no_capacity),
         cmocka_unit_test(test_data_disks_count_through_restarts),
         cmocka_unit_test(test_a_recorder_pauses_briefly),
+        cmocka_unit_test(test_a_small_snapshot_makes_space_at_once),
+        cmocka_unit_test(test_writes_end_a_few_segments_beyond_zero),
         cmocka_unit_test(test_dead_data_is_used_before_snapshots),
         cmocka_unit_test(test_fast_deletions_show_at_once),
         cmocka_unit_test(test_a_late_report_shows_at_once),
