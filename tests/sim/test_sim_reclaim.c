@@ -345,6 +345,19 @@ static void test_a_large_write_waits_for_many_moves(void **unused)
     assert_int_equal(write_at(w.size, MIB / 2), 0);
 }
 
+/* The backup stops the moves before they have freed the space. */
+static void test_a_write_waits_for_moves_after_a_long_backup(void **unused)
+{
+    code_after(WEEK_S);
+    fill();
+    punch(20);
+    run((struct kv_op){.code = KV_SNAPSHOT_OPEN});
+    for (unsigned seconds = 0; seconds < 60; seconds++, sim_sleep(w.c, 1000)) df();
+    assert_true(df() > MIB && fs_pin_newest(&state()->fs) && fs_remnants(&state()->fs).bytes > MIB);
+    run((struct kv_op){.code = KV_SNAPSHOT_PREPARE}); /* This ends the pin. */
+    assert_int_equal(write_at(w.size, MIB / 2), 0);
+}
+
 static void test_a_write_waits_for_coding(void **unused)
 {
     run(kv_op_parity_set((struct kv_parity){0}));
@@ -386,6 +399,7 @@ int main(void)
         STORY(a_full_cluster_regains_large_holes),
         STORY(a_full_cluster_regains_small_holes),
         STORY(a_large_write_waits_for_many_moves),
+        STORY(a_write_waits_for_moves_after_a_long_backup),
         STORY(a_write_waits_for_coding),
         STORY(df_offers_no_moved_data_that_a_snapshot_protects),
     };

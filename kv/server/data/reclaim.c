@@ -221,6 +221,7 @@ static void follow_changes(struct kv__reclaim *r, uint64_t now)
         r->is_due = true;
         r->changed_at = now;
     }
+    if (remnants.bytes && is_paused(r->server)) r->changed_at = now; /* A pause is no sign that moves are stuck. */
     r->seen = remnants;
     r->could_grow = can_grow;
     r->slight = min_u64(r->slight, remnants.bytes);
