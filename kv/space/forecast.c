@@ -395,6 +395,19 @@ static struct budget without_last_segments(const struct budget *b, plan_set fetc
     return result;
 }
 
+/* Returns whether parity is on, and the members that are not out suffice for its columns. */
+static bool can_code(const struct budget *b)
+{
+    const unsigned columns = budget_columns(b);
+    return columns && band_equivalent(columns, plan_count(b->eligible & ~b->out)) >= b->k;
+}
+
+/* The census has no ages. A change that puts parity to use is treated like the command that turns it on. */
+static bool codes_all(const struct budget *old, const struct budget *b)
+{
+    return can_code(b) && (!b->settings.parity.after_s || !budget_columns(old));
+}
+
 static struct excess apply(struct forecast_input *in, const struct census *before, const struct forecast_change *change,
                            struct load *load)
 {
@@ -402,7 +415,8 @@ static struct excess apply(struct forecast_input *in, const struct census *befor
     const uint64_t total = census_total(before);
     plan_set wiped = change->disk.loses_data ? budget_find(old, change->disk.member) : 0;
     change_members(in, change);
-    *load = load_after(before, old->reachable & ~wiped, b, change->ages);
+    const bool ages = change->ages || codes_all(old, b);
+    *load = load_after(before, old->reachable & ~wiped, b, ages);
     bool recodes = change->ages || changes_code(before, load->columns);
     bool moves_data =
         change->leave || change->join.id || change->disk.member || b->k != old->k || (change->settings && recodes);
@@ -411,9 +425,33 @@ static struct excess apply(struct forecast_input *in, const struct census *befor
     if (change->leave && !budget_find(old, change->join.id)) fetching |= budget_find(b, change->join.id);
     const struct budget tight = without_last_segments(b, fetching, total);
     bool fits = change->leave && !change->disk.member && !recodes && fits_in_place(before, &tight);
-    const struct excess excess = fits ? (struct excess){0} : excess_after(old, &tight, *load, change->disk.member);
+    struct excess excess = fits ? (struct excess){0} : excess_after(old, &tight, *load, change->disk.member);
+    if (excess.bytes && !change->ages && (ages || (change->settings && can_code(b)))) {
+        /* Data whose columns do not fit keeps its copies, and a shortage has data of any age coded. */
+        const struct load other = load_after(before, old->reachable & ~wiped, b, !ages);
+        if (!excess_after(old, &tight, other, change->disk.member).bytes) {
+            *load = other;
+            excess = (struct excess){0};
+        }
+    }
     settle(&in->census, *load, total - load->total, excess.bytes);
     return excess;
+}
+
+/* One member without space would leave none for columns, so one that lacks a disk or a report counts as repaired. */
+static uint64_t limit_of(struct budget b, unsigned columns)
+{
+    uint64_t largest = 0;
+    plan_for_each(m, b.eligible) largest = max_u64(largest, b.members[m].capacity);
+    plan_for_each(m, b.eligible)
+    {
+        struct plan_member *member = &b.members[m];
+        if (member->usual_bytes > member->disk_bytes)
+            member->capacity = member->usual_bytes;
+        else if (!member->disk_bytes)
+            member->capacity = largest;
+    }
+    return columns ? budget_holds_coded(&b, b.eligible, columns) : budget_holds(&b, b.eligible);
 }
 
 static void describe_code(const struct census *c, unsigned columns, struct forecast *f)
@@ -421,7 +459,7 @@ static void describe_code(const struct census *c, unsigned columns, struct forec
     const struct budget *b = &c->budget;
     f->columns = columns;
     f->coded_bytes = census_coded(c);
-    f->limit_bytes = columns ? budget_holds_coded(b, b->eligible, columns) : budget_holds(b, b->eligible);
+    f->limit_bytes = limit_of(*b, columns);
     census_for_each(part, c)
     {
         const unsigned holders = part.is_fresh ? width_on(b, part.members, 0) : plan_count(part.members);

@@ -294,10 +294,35 @@ void safety_input(const struct safety_view *v, struct forecast_input *out)
     if (!b->placing) recount_full_copies(&out->census);
 }
 
+/* Returns the part of its data directory that a node leaves out of its capacity while it lacks a store. See
+ * log_closed_to_moves() and raft__data_kept_free(). */
+static uint64_t withheld_bytes(const struct status *node, bool has_bands)
+{
+    enum { CLOSED_DIVISOR = 2, KEPT_DIVISOR = 10 };
+    if (!node || !node->disks.n) return 0;
+    const struct status_disk *data = node->disks.v;
+    bool stands_in = true;
+    for (size_t i = 1; i < node->disks.n; i++) stands_in &= node->disks.v[i].faulty || !node->disks.v[i].free;
+    const uint64_t bytes = (has_bands ? data->size / CLOSED_DIVISOR : 0) + (stands_in ? data->size / KEPT_DIVISOR : 0);
+    return min_u64(bytes, data->used + data->free);
+}
+
+static void return_withheld(const struct safety_view *v, uint64_t id, struct budget *b)
+{
+    const struct safety_member *seen = safety_member(v, id);
+    plan_for_each(m, seen ? budget_find(b, id) & b->degraded : 0)
+    {
+        struct plan_member *member = &b->members[m];
+        const uint64_t most = plan_minus(member->disk_bytes, member->capacity);
+        member->capacity += min_u64(withheld_bytes(seen->status, b->has_bands), most);
+    }
+}
+
 struct forecast safety_forecast(const struct safety_view *v, const struct forecast_change *change)
 {
     struct forecast_input in;
     safety_input(v, &in);
+    if (change && change->disk.ends_fault) return_withheld(v, change->disk.member, &in.census.budget);
     return forecast_of(&in, change);
 }
 

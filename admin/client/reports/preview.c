@@ -55,7 +55,8 @@ void preview_print(const struct admin *j, const struct forecast_change *change)
     printf("%-17s %9u %9u\n", "copies", before.copies, after.copies);
     printf("%-17s %9u %9u\n", "voters", before.voters, after.voters);
     printf("%-17s %9u %9u\n", "failures survived", before.survives, after.survives);
-    if (change && change->ages) puts("These figures apply once all present data is old enough and has been coded.");
+    if ((change && change->ages) || after.coded_bytes > before.coded_bytes)
+        puts("These figures apply once all present data is old enough and has been coded.");
     fflush(stdout);
 }
 

@@ -26,7 +26,7 @@ say "a data disk is lost and replaced"
 umount --lazy "$D/store2.1"
 advises disk-faulty "disk replace"
 filesystem "$D/store2.1" 300M
-q disk replace "$D/store2.1" --dir m2
+expect 0 "^holds when full +1\.3G +1\.3G$" q disk replace "$D/store2.1" --dir m2
 holds "short_bytes == 0"
 healthy
 

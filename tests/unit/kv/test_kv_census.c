@@ -10,6 +10,7 @@
 
 #define GIB (UINT64_C(1) << 30)
 enum { A = 1, B = 2, C = 4, D = 8, E = 16, F = 32 };
+enum { WEEK_S = 7 * 86400 };
 
 static struct plan_band bands[2];
 static struct plan_input in;
@@ -146,6 +147,70 @@ static void foresees_the_gain(void **state)
     assert_int_equal(gib(f.avail_bytes), 108); /* twelve thirteenths of 350 GiB in three copies */
 }
 
+static struct forecast with_copies(uint32_t copies)
+{
+    struct kv_copies settings = in.settings;
+    settings.copies = copies;
+    return after((struct forecast_change){.settings = &settings});
+}
+
+static void foresees_the_coding_that_follows_a_change(void **state)
+{
+    begin(0, "000--", 12 * GIB);
+    assert_int_equal(gib(with_copies(2).stored_bytes), 15);
+    in.settings.parity.after_s = WEEK_S;
+    assert_int_equal(gib(with_copies(2).stored_bytes), 24);
+
+    begin(0, "000", 12 * GIB); /* Parity has been unused, so the data may have any age. */
+    in.settings.parity.after_s = WEEK_S;
+    assert_int_equal(gib(with_copies(2).stored_bytes), 18);
+    const struct forecast_change join = {.join = {4, false, 100 * GIB, 100 * GIB}, .promote = {4}};
+    assert_int_equal(gib(after(join).stored_bytes), 24);
+
+    begin(0, "000--", 12 * GIB); /* Nothing is coded while a column lacks its member. */
+    stop(E);
+    in.members[4].out = true;
+    assert_int_equal(gib(with_copies(2).stored_bytes), 24);
+}
+
+/* Four copies of 150 GiB exceed the five members, but 2+3 columns do not. */
+static void more_copies_may_fit_only_as_columns(void **state)
+{
+    begin(0, "000--", 75 * GIB);
+    bands[in.nbands++] =
+        (struct plan_band){.bytes = 75 * GIB, .proven = true, .holders = A | D | E, .copies = A | D | E};
+    in.settings.parity.after_s = WEEK_S;
+    assert_int_equal(with_copies(4).excess_bytes, 0);
+    assert_int_equal(gib(with_copies(4).stored_bytes), 375);
+    assert_true(with_copies(5).excess_bytes > 0);
+}
+
+static void data_that_cannot_be_coded_may_fit_as_copies(void **state)
+{
+    begin(0, "000--", 60 * GIB);
+    in.settings.parity.columns = 2;
+    in.members[4].capacity = in.members[4].disk_bytes = in.members[4].free_bytes = 10 * GIB;
+    assert_int_equal(with_copies(4).excess_bytes, 0);
+    assert_int_equal(gib(with_copies(4).stored_bytes), 240);
+}
+
+/* `parity` compares the limits to learn whether a change needs space. */
+static void the_limit_ignores_missing_disks_and_reports(void **state)
+{
+    const struct kv_copies off = {.copies = 3, .min = 1, .out_after_s = 1};
+    for (int is_dead = 0; is_dead < 2; is_dead++) {
+        begin(3, "01234", 3 * GIB);
+        stop(is_dead ? A : 0);
+        in.members[0].degraded = !is_dead;
+        in.members[0].capacity = in.members[0].free_bytes = 0;
+        in.members[0].disk_bytes = is_dead ? 0 : 10 * GIB;
+        in.members[0].usual_bytes = 100 * GIB;
+        assert_int_equal(gib(after((struct forecast_change){0}).limit_bytes), 300);
+        assert_int_equal(gib(after((struct forecast_change){.settings = &off}).limit_bytes), 167);
+        assert_int_equal(gib(after((struct forecast_change){.leave = 2}).limit_bytes), 200);
+    }
+}
+
 static void a_narrower_code_has_to_fit(void **state)
 {
     const struct kv_copies off = {.copies = 3, .min = 1, .out_after_s = 1};
@@ -154,6 +219,7 @@ static void a_narrower_code_has_to_fit(void **state)
     assert_true(f.columns == 2 && f.bytes_by_copies[3] == 190 * GIB && !f.excess_bytes);
     assert_int_equal(gib(after((struct forecast_change){.settings = &off}).excess_bytes), 34);
 
+    in.settings.parity.after_s = WEEK_S;
     bands[in.nbands++] =
         (struct plan_band){.bytes = 10 * GIB, .proven = true, .holders = A | B | C, .copies = A | B | C};
     assert_int_equal(gib(after((struct forecast_change){.leave = 1}).excess_bytes), 5);
@@ -202,6 +268,10 @@ int main(void)
         cmocka_unit_test(a_new_code_counts_only_once_it_has_settled),
         cmocka_unit_test(the_last_k_columns_are_last_copies),
         cmocka_unit_test(foresees_the_gain),
+        cmocka_unit_test(foresees_the_coding_that_follows_a_change),
+        cmocka_unit_test(more_copies_may_fit_only_as_columns),
+        cmocka_unit_test(data_that_cannot_be_coded_may_fit_as_copies),
+        cmocka_unit_test(the_limit_ignores_missing_disks_and_reports),
         cmocka_unit_test(a_narrower_code_has_to_fit),
         cmocka_unit_test(a_return_to_copies_has_to_fit_in_whole_bands),
         cmocka_unit_test(a_lost_or_smaller_disk_changes_no_code),
