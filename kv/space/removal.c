@@ -74,10 +74,18 @@ static bool lacks_takers(const struct evidence *e, unsigned copies)
     return band_equivalent(e->after->coded_bytes ? e->after->columns : 0, e->takers) < copies;
 }
 
+/* Replaced columns lower the members' capacity until they are compacted, so the forecast is too strict meanwhile. */
+static bool drains_columns(const struct evidence *e)
+{
+    const struct kv_copies_status *s = e->status;
+    if (e->member->state != KV_MEMBER_DRAINING || !census_coded(&e->in.census)) return false;
+    return s->moving_bytes && !s->stuck && !s->parity.stuck && !e->member->stuck;
+}
+
 static enum kv_stuck shortage_after(const struct evidence *e, unsigned copies)
 {
     if (lacks_takers(e, copies)) return KV_STUCK_MEMBERS;
-    return e->after->excess_bytes ? KV_STUCK_SPACE : KV_STUCK_NOT;
+    return e->after->excess_bytes && !drains_columns(e) ? KV_STUCK_SPACE : KV_STUCK_NOT;
 }
 
 static enum kv_stuck obstacle_to(const struct evidence *e, unsigned copies)

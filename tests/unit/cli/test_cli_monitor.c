@@ -507,6 +507,27 @@ static void test_a_removal_waits_for_confirmed_copies(void **state)
     assert_int_equal(step_for(&s, &c, "", true), DRAIN_MOVE);
 }
 
+static void test_a_drain_of_columns_continues_while_it_advances(void **state)
+{
+    enum { ALL = 7 };
+    struct kv_copies_status s = two_copies();
+    struct census c = {.budget = {.settings = s.settings, .nmembers = 3, .has_bands = true}};
+    for (unsigned m = 0; m < 3; m++)
+        c.budget.members[m] = (struct plan_member){
+            .id = m + 1, .voter = true, .reachable = true, .present = true, .capacity = 5 * MIB, .disk_bytes = 9 * MIB};
+    budget_derive(&c.budget);
+    census_sets(&c, 2)[ALL] = 6 * MIB;
+    s.moving_bytes = MIB;
+    assert_int_equal(step_for(&s, &c, "", false), DRAIN_BLOCKED);
+    s.members[2].state = KV_MEMBER_DRAINING;
+    assert_int_equal(step_for(&s, &c, "", false), DRAIN_MOVE);
+    s.stuck = KV_STUCK_SPACE;
+    assert_int_equal(step_for(&s, &c, "", false), DRAIN_BLOCKED);
+    s.stuck = KV_STUCK_NOT;
+    s.moving_bytes = 0;
+    assert_int_equal(step_for(&s, &c, "", false), DRAIN_BLOCKED);
+}
+
 static void test_a_later_release_does_not_count_as_an_earlier_one(void **state)
 {
     static struct cluster_facts cluster = {.n = 1};
@@ -542,6 +563,7 @@ int main(void)
         cmocka_unit_test(test_what_a_removal_needs),
         cmocka_unit_test(test_a_member_that_is_down_is_no_full_copy),
         cmocka_unit_test(test_a_removal_waits_for_confirmed_copies),
+        cmocka_unit_test(test_a_drain_of_columns_continues_while_it_advances),
         cmocka_unit_test(test_a_later_release_does_not_count_as_an_earlier_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
