@@ -856,6 +856,23 @@ static void test_readers_pass_a_writer_that_waits_for_a_frozen_reader(void **sta
     assert_int_equal(reader->status, RIG_PENDING);
 }
 
+/* If C got a new delegation between any two attempts of the writer, each attempt would only recall it. */
+static void test_requests_that_pass_a_writer_do_not_end_its_turn(void **state)
+{
+    delegate_reading(ALL_MOUNTS);
+    rig_pause(&rig, A, true);
+    const uint64_t start = sim_ms(rig.cluster);
+    struct call *writer = request(B, 1, 9, EXCLUSIVE | LOW | WAIT);
+    while (request(C, 2, 9, SHARED | LOW | WAIT)->status == 0) {
+        expect(0, C, 2, 9, UNLOCK);
+        expect(0, B, 3, 9, EXCLUSIVE | HIGH);
+        expect(0, B, 3, 9, UNLOCK);
+        ncalls -= 4;
+        assert_in_range(sim_ms(rig.cluster) - start, 0, 12000);
+    }
+    assert_int_equal(writer->status, 0);
+}
+
 static void test_waiting_writers_share_their_retries(void **state)
 {
     delegate_reading(ALL_MOUNTS);
@@ -1012,6 +1029,7 @@ int main(void)
         SCENARIO(test_an_old_mount_keeps_its_lock_while_it_recalls_readers),
         SCENARIO(test_a_frozen_reader_delays_only_writers),
         SCENARIO(test_readers_pass_a_writer_that_waits_for_a_frozen_reader),
+        SCENARIO(test_requests_that_pass_a_writer_do_not_end_its_turn),
         SCENARIO(test_waiting_writers_share_their_retries),
         SCENARIO(test_a_sleeping_reader_keeps_uncontested_locks),
         SCENARIO(test_reading_does_not_cost_a_sleeper_its_other_locks),

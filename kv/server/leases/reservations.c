@@ -17,15 +17,17 @@ struct key {
 
 struct reservation {
     uint64_t refused_at, until;
-    uint64_t gap_ns; /* The client counts as busy for this long after a change. */
-    bool waiting;    /* Its refused change has not run yet. */
-    bool busy;       /* It was refused again within that gap. */
+    uint64_t request; /* the id of its latest refused lock request, or 0 */
+    uint64_t gap_ns;  /* The client counts as busy for this long after a change. */
+    bool waiting;     /* Its refused change has not run yet. */
+    bool busy;        /* It was refused again within that gap. */
 };
 
 struct outcome {
     struct omap *all;
     uint64_t session, now;
     bool refused;
+    uint64_t request;
 };
 
 static struct reservation decode(struct slice value)
@@ -43,10 +45,13 @@ static void note(const struct outcome *o, enum subject subject, uint64_t ino)
     bool found = omap_get(o->all, slice_of(&key, sizeof key), &value) && o->now < decode(value).until;
     if (!found && !o->refused) return;
     struct reservation r = found ? decode(value) : (struct reservation){0};
+    /* A mount's other lock requests pass the refused one, which still needs its turn. */
+    if (!o->refused && r.waiting && r.request && o->request != r.request) return;
     if (o->refused && !r.waiting) r = (struct reservation){.refused_at = o->now, .busy = found};
     if (!o->refused && r.waiting) r.gap_ns = min_u64(2 * (o->now - r.refused_at), GAP_MAX_NS);
     uint64_t turn = subject == INODE_LEASE ? LEASE_TURN_NS : LOCK_TURN_NS;
     r.waiting = o->refused;
+    r.request = o->request;
     r.until = o->now + (r.waiting ? turn : r.gap_ns);
     omap_put(o->all, slice_of(&key, sizeof key), slice_of(&r, sizeof r));
 }
@@ -62,6 +67,15 @@ static bool is_recalling(const struct kv_reply *reply)
     return valid && result.outcome == LOCK_RECALLING;
 }
 
+/* A refused test is repeated as a query, which the log does not see, so any later request ends its turn. */
+static uint64_t lock_request_id(const struct kv_op *op)
+{
+    struct reader in = reader_of(op->data);
+    struct kv_lock lock = {0};
+    if (op->code == KV_LOCK && op->mode != LOCK_TEST) kv__lock_decode(&in, &lock);
+    return lock.id;
+}
+
 void kv__reservations_note(struct omap *all, const struct kv__store *st, enum kv_code code,
                            const struct kv_reply *reply, uint64_t now)
 {
@@ -71,7 +85,7 @@ void kv__reservations_note(struct omap *all, const struct kv__store *st, enum kv
         omap_del(all, slice_of(&(struct key){LOCK_DELEGATION, ALL_FILES, st->record->session}, sizeof(struct key)));
     bool refused = code == KV_LOCK ? is_recalling(reply) : code == KV_LOCK_RECALL || reply->status == QE_LEASED;
     if ((!refused && omap_count(all) == 0) || kv_op_decode(st->record->op, &op)) return;
-    struct outcome o = {all, st->record->session, now, refused};
+    struct outcome o = {all, st->record->session, now, refused, lock_request_id(&op)};
     if (code == KV_LOCK || code == KV_LOCK_RECALL)
         note(&o, LOCK_DELEGATION, code == KV_LOCK ? op.ino : ALL_FILES);
     else
