@@ -2,6 +2,7 @@
 #include "tests/sim/writeback_scene.h"
 
 #include <fcntl.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "sim/check/check_log.h"
@@ -28,13 +29,14 @@ static struct fs_attr attributes(struct party *p, uint64_t ino)
 
 static uint64_t last_entry(const struct scene *s) { return sim_applied_last(s->r.cluster->checks); }
 
-static uint64_t commits_of_copy(bool reserves)
+static uint64_t commits_of_copy(bool reserves, uint64_t pause_ms)
 {
     struct scene s;
     start(&s);
     const uint64_t file = create_locally(&s, "copy", 0, "x"), before = last_entry(&s);
-    for (uint64_t off = 1; off < 8ULL * MIB; off += BLOCK) {
+    for (uint64_t off = 1; off < (pause_ms ? MIB : 8ULL * MIB); off += BLOCK) {
         if (reserves) assert_int_equal(rig_call(&s.r.a, reserving(file, FALLOC_FL_KEEP_SIZE, off, BLOCK)), 0);
+        if (pause_ms) sim_sleep(s.r.cluster, pause_ms);
         assert_int_equal(rig_call(&s.r.a, writing(file, off, BLOCK)), 0);
     }
     assert_int_equal(rig_call(&s.r.a, SYNC), 0);
@@ -45,7 +47,33 @@ static uint64_t commits_of_copy(bool reserves)
 
 static void a_reservation_before_each_write_adds_hardly_a_commit(void **state)
 {
-    assert_in_range(commits_of_copy(true), 1, commits_of_copy(false) + 2);
+    for (uint64_t pause_ms = 0; pause_ms < 3; pause_ms++)
+        assert_in_range(commits_of_copy(true, pause_ms), 1, commits_of_copy(false, pause_ms) + 2);
+}
+
+static uint64_t commits_of_small_files(bool reserves)
+{
+    struct scene s;
+    start(&s);
+    create_locally(&s, "first", 0, "x");
+    const uint64_t before = last_entry(&s);
+    for (unsigned i = 0; i < 200; i++) {
+        char name[16];
+        snprintf(name, sizeof name, "%u", i);
+        const uint64_t file = rig_make(&s.r.a, s.dir, name, S_IFREG);
+        if (reserves) assert_int_equal(rig_call(&s.r.a, reserving(file, FALLOC_FL_KEEP_SIZE, 0, BLOCK)), 0);
+        assert_int_equal(rig_call(&s.r.a, writing(file, 0, BLOCK)), 0);
+        sim_sleep(s.r.cluster, 1);
+    }
+    assert_int_equal(rig_call(&s.r.a, SYNC), 0);
+    const uint64_t commits = last_entry(&s) - before;
+    rig_stop(&s.r);
+    return commits;
+}
+
+static void a_reservation_for_each_file_adds_hardly_a_commit(void **state)
+{
+    assert_in_range(commits_of_small_files(true), 1, commits_of_small_files(false) + 2);
 }
 
 /* A plain client makes the same calls on a second file. */
@@ -144,6 +172,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_reservation_before_each_write_adds_hardly_a_commit),
+        cmocka_unit_test(a_reservation_for_each_file_adds_hardly_a_commit),
         cmocka_unit_test(the_result_is_that_of_synchronous_calls),
         cmocka_unit_test(a_reservation_counts_at_once_unless_it_is_large),
         cmocka_unit_test(uncommitted_reservations_stay_within_the_credit),

@@ -10,14 +10,14 @@ head -c 8M /dev/urandom | tee data | split -b 16K - files/
 echo secret >password
 export XDG_CONFIG_HOME=$WORK XDG_CACHE_HOME=$WORK
 
-# Both functions take a new directory and an option, and print their number of synchronous changes and of commits.
+# Both functions take a new directory and an option, and print their synchronous changes, commits and milliseconds.
 synchronous() { q stats --json "$M" | sed -n 's/.*"synchronous_changes": \([0-9]*\).*/\1/p'; }
 count() {
-    local changes commit
-    changes=$(synchronous) commit=$(field 1 commit)
+    local changes commit start
+    changes=$(synchronous) commit=$(field 1 commit) start=$(date +%s%3N)
     "$@"
     sync "$M"
-    echo $(($(synchronous) - changes)) $(($(field 1 commit) - commit))
+    echo $(($(synchronous) - changes)) $(($(field 1 commit) - commit)) $(($(date +%s%3N) - start))
 }
 encrypt() {
     gocryptfs -q -init -scryptn 10 -passfile password "$1"
@@ -35,10 +35,12 @@ for pair in encrypt:-noprealloc copy:--local-no-preallocate; do
     mkdir "$M/$program-with" "$M/$program-without"
     "$program" "$M/$program-without" "${pair#*:}" >without
     "$program" "$M/$program-with" >with
-    read -r changes_without commits_without <without
-    read -r changes commits <with
+    read -r changes_without commits_without _ <without
+    read -r changes commits milliseconds <with
     say "$program: $commits commits, and $commits_without without fallocate"
-    # The number of commits also depends on the time that a run takes, so the bound for them is loose.
-    [ "$changes" -le $((2 * changes_without + 20)) ] || die "$changes changes were synchronous instead of $changes_without"
-    [ "$commits" -le $((4 * commits_without + 50)) ] || die "fallocate has multiplied the commits"
+    [ "$changes" -le $((changes_without + 2)) ] || die "$changes changes were synchronous instead of $changes_without"
+    # The mount sends what it has every 10 ms, so any run that is slowed down takes more commits. The simulator compares
+    # runs of equal length.
+    [ "$commits" -le $((2 * commits_without)) ] || [ "$commits" -le $((milliseconds / 10 + 20)) ] ||
+        die "$commits commits are too many for $milliseconds ms"
 done
