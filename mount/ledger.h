@@ -55,7 +55,7 @@ struct slot {
     union {
         uint8_t mark; /* enum cache_mark_kind */
         uint8_t lock_kind, lock_type;
-        uint8_t lock_use;      /* of an opener: enum lock_use in kernel/mappings.c */
+        uint8_t lock_use;      /* of an opener: whether its handle has taken an exclusive lock */
         uint8_t lock_promised; /* of a file: a program relies on MOUNT_IOC_LOCK_LEASE */
         uint8_t unchecked;     /* of a directory: an unchecked thread has opened it (quickstat.h) */
     };

@@ -15,6 +15,12 @@ bool kv_locks_are_reclaiming(const struct kv_locks *locks) { return locks->recla
 
 bool kv_locks_in_use(const struct kv_locks *locks, uint64_t ino) { return kv__lock_file_find(locks, ino) != NULL; }
 
+bool kv_locks_are_delegated(const struct kv_locks *locks, uint64_t ino)
+{
+    const struct lock_file *file = kv__lock_file_find(locks, ino);
+    return file && file->location == LOCK_IN_MOUNT;
+}
+
 enum kv_lock_type kv_locks_released(const struct kv_locks *locks, uint64_t ino)
 {
     const struct lock_file *file = kv__lock_file_find(locks, ino);

@@ -8,8 +8,7 @@
 
 #define ORIGINALS_SHARE     8U /* of the cache */
 #define ORIGINALS_BYTES_MIN ((uint64_t)4 * MIB)
-
-enum lock_use { USE_NONE, USE_LOCKS, USE_WRITES_PART }; /* of a handle, so far */
+#define GUARDS_PER_REVIEW   16U
 
 /* ---- the table ---- */
 
@@ -77,11 +76,12 @@ void mount__mappings_free(struct mount *m)
 
 /* ---- which locks protect a mapping ---- */
 
-static void add_user(struct mapping *f, pid_t thread)
+static void add_user(struct mount *m, struct mapping *f, pid_t thread)
 {
     for (unsigned i = 0; i < min_u64(f->next_user, MAPPING_USERS); i++)
         if (f->users[i].thread == thread) return;
     f->users[f->next_user++ % MAPPING_USERS] = (struct mapping_user){.thread = thread};
+    m->locks.mappings->changes++;
 }
 
 static pid_t process_of(struct mapping_user *user)
@@ -121,55 +121,42 @@ static struct file_opener identify_opener(struct mount *m, const struct handle *
     return opener;
 }
 
-static void add_opener(struct mapping *f, struct file_opener opener)
+static void add_opener(struct mount *m, struct mapping *f, struct file_opener opener)
 {
     f->openers = xrealloc(f->openers, (f->opener_count + 1) * sizeof opener);
     f->openers[f->opener_count++] = opener;
+    m->locks.mappings->changes++;
 }
 
-static bool is_locking(const struct mappings *all, uint64_t handle)
-{
-    return omap_get(all->locking, slice_of(&handle, sizeof handle), &(struct slice){0});
-}
-
-static bool is_locked_by_all(const struct mappings *all, const struct mapping *f)
-{
-    for (size_t i = 0; f->has_locks && i < f->opener_count; i++)
-        if (!is_locking(all, f->openers[i].handle)) return false;
-    return f->has_locks;
-}
-
-/* Whether the thread's process may map the file without locking it. Callers outside the mount's PID namespace all count
- * as one process. The NFS server uses pages, but maps none. */
+/* Whether the thread's process may map the file. Callers outside the mount's PID namespace all count as one process.
+ * The NFS server uses pages, but maps none. */
 static bool is_used_by(struct mappings *all, struct mapping *f, pid_t thread)
 {
     struct file_locker *locker = &all->lockers[(unsigned)thread % MAPPING_LOCKERS];
-    bool used = false;
-    if (is_locked_by_all(all, f)) return false;
     if (locker->thread != thread) *locker = users__locker(thread);
     if (locker->is_nfs_server) return false;
-    for (size_t i = 0; i < f->opener_count; i++) {
-        const struct file_opener *opener = &f->openers[i];
-        if (!is_locking(all, opener->handle))
-            used = used || users__share_mappings(opener, locker);
-        else if (opener->process == locker->lineage[0])
-            return false;
-    }
-    for (unsigned i = 0; !used && !f->has_locks && i < min_u64(f->next_user, MAPPING_USERS); i++)
-        used = process_of(&f->users[i]) == locker->lineage[0];
-    return used;
+    for (size_t i = 0; i < f->opener_count; i++)
+        if (users__share_mappings(&f->openers[i], locker)) return true;
+    for (unsigned i = 0; i < min_u64(f->next_user, MAPPING_USERS); i++)
+        if (process_of(&f->users[i]) == locker->lineage[0]) return true;
+    return false;
 }
 
-static void add_guard(struct mount *m, struct mapping *f, uint64_t ino)
+static void forget_unused_guards(const struct mount *m, struct mapping *f)
 {
     struct buf guards = {0};
     for (struct reader in = reader_of(buf_slice(&f->guards)); reader_left(&in);) {
         const uint64_t guard = get_u64(&in);
         if (kv_locks_in_use(m->locks.client, guard)) put_u64(&guards, guard);
     }
-    put_u64(&guards, ino);
     buf_free(&f->guards);
     f->guards = guards;
+}
+
+static void add_guard(struct mount *m, struct mapping *f, uint64_t ino)
+{
+    if (f->guards.n / sizeof ino % GUARDS_PER_REVIEW == 0) forget_unused_guards(m, f);
+    put_u64(&f->guards, ino);
     protect(m, f);
 }
 
@@ -190,14 +177,13 @@ static void consider_guard(struct mount *m, struct mapping *f, uint64_t ino, pid
     if (is_used_by(m->locks.mappings, f, thread)) add_guard(m, f, ino);
 }
 
-/* A process can lock a range before it loads the first page, which then already needs its original. */
+/* A process can take a lock before it loads the first page, which then already needs its original. */
 static void consider_earlier_locks(struct mount *m, struct mapping *f)
 {
     struct omap_iter it;
     for (omap_seek(&it, m->locks.mappings->locking, slice_str("")); it.valid; omap_next(&it)) {
         uint64_t handle;
         pid_t thread;
-        if (!omap_iter_value(&it).n) continue;
         memcpy(&handle, omap_iter_key(&it).p, sizeof handle);
         memcpy(&thread, omap_iter_value(&it).p, sizeof thread);
         const struct handle *h = mount__slot_object(&m->ledger, handle);
@@ -211,12 +197,12 @@ static void note_openers(struct mount *m, struct mapping *f, const struct handle
     struct file_opener *known = find_opener(f, h->id);
     if (known && !known->process) *known = identify_opener(m, h, thread);
     if (known) return;
-    add_opener(f, identify_opener(m, h, thread));
+    add_opener(m, f, identify_opener(m, h, thread));
     list_for_each(l, &m->handles)
     {
         const struct handle *other = container_of(l, struct handle, link);
         if (f->opener_count >= h->node->handles) break;
-        if (other->node == h->node && !find_opener(f, other->id)) add_opener(f, identify_opener(m, other, 0));
+        if (other->node == h->node && !find_opener(f, other->id)) add_opener(m, f, identify_opener(m, other, 0));
     }
     if (f->opener_count > 1 || mount__slot(&m->ledger, h->id)->writable) consider_earlier_locks(m, f);
 }
@@ -229,8 +215,31 @@ static struct mapping *get_for(struct mount *m, const struct handle *h)
     return f;
 }
 
+/* Returns the record of the thread's locks on the file. It starts anew unless the delegation and the users of all
+ * mappings are the same as before. */
+static struct locker_memo *memo_of(struct mount *m, uint64_t ino, pid_t thread)
+{
+    struct mappings *all = m->locks.mappings;
+    struct locker_memo *memo = &all->memos[(ino * MAPPING_LOCKERS + (unsigned)thread) % MAPPING_MEMOS];
+    if (!kv_locks_are_delegated(m->locks.client, ino))
+        *memo = (struct locker_memo){0};
+    else if (memo->ino != ino || memo->thread != thread || memo->changes != all->changes)
+        *memo = (struct locker_memo){.ino = ino, .changes = all->changes, .thread = thread};
+    return memo;
+}
+
+/* Every delegation begins with a call to the cluster. */
+static void forget_memos(struct mappings *all, uint64_t ino)
+{
+    for (unsigned i = 0; i < MAPPING_MEMOS; i++)
+        if (all->memos[i].ino == ino) all->memos[i].ino = 0;
+}
+
 static void consider_guards(struct mount *m, uint64_t ino, pid_t thread)
 {
+    struct locker_memo *memo = memo_of(m, ino, thread);
+    if (memo->has_guards) return;
+    memo->has_guards = true;
     list_for_each(l, &m->locks.mappings->files) consider_guard(m, mapping_of(l), ino, thread);
 }
 
@@ -240,20 +249,15 @@ void mount__mappings_note_locker(struct mount *m, const struct handle *h, pid_t 
     if (!is_index(m, h)) consider_guards(m, h->node->ino, thread);
 }
 
-static void note_lock_use(struct mount *m, const struct handle *h, pid_t thread, enum lock_use use)
+static void note_exclusive_lock(struct mount *m, const struct handle *h, pid_t thread)
 {
-    struct omap *locking = m->locks.mappings->locking;
-    const bool writes_part = use == USE_WRITES_PART;
-    if (!writes_part && is_locking(m->locks.mappings, h->id)) return;
-    omap_put(locking, slice_of(&h->id, sizeof h->id), slice_of(&thread, writes_part ? sizeof thread : 0));
-    mount__slot(&m->ledger, h->opener)->lock_use = (uint8_t)use;
+    omap_put(m->locks.mappings->locking, slice_of(&h->id, sizeof h->id), slice_of(&thread, sizeof thread));
+    mount__slot(&m->ledger, h->opener)->lock_use = true;
 }
 
 void mount__mappings_note_request(struct mount *m, const struct handle *h, pid_t thread, const struct kv_lock *lock)
 {
-    const bool is_part = lock->first > 0 || lock->last < KV_LOCK_EOF;
-    const bool writes_part = is_part && lock->type == KV_LOCK_EXCLUSIVE && !is_index(m, h);
-    note_lock_use(m, h, thread, writes_part ? USE_WRITES_PART : USE_LOCKS);
+    if (lock->type == KV_LOCK_EXCLUSIVE && !is_index(m, h)) note_exclusive_lock(m, h, thread);
     mount__mappings_note_locker(m, h, thread);
 }
 
@@ -266,6 +270,11 @@ bool mount__mapping_shares_writing(const struct mount *m, const struct mapping *
     return false;
 }
 
+void mount__mapping_note_refresh(struct mount *m, struct mapping *f)
+{
+    if (f->slot) protect(m, f);
+}
+
 /* ---- files and pages ---- */
 
 void mount__mappings_open(struct mount *m, struct handle *h, pid_t thread)
@@ -273,7 +282,7 @@ void mount__mappings_open(struct mount *m, struct handle *h, pid_t thread)
     record_opener(m, h, thread);
     if (!h->node->pages.fills || fs_tag_of(h->node->ino)) return;
     struct mapping *f = get_for(m, h);
-    add_user(f, thread);
+    add_user(m, f, thread);
     note_openers(m, f, h, thread);
 }
 
@@ -315,8 +324,8 @@ void mount__mappings_fill(struct request *r, struct slice data)
     const struct handle *h = mount__slot_object(&m->ledger, r->fi.fh);
     if (fs_tag_of(r->node->ino)) return;
     struct mapping *f = get_for(m, h);
-    add_user(f, opener_id(m, h));
-    add_user(f, fuse_req_ctx(r->req)->pid);
+    add_user(m, f, opener_id(m, h));
+    add_user(m, f, fuse_req_ctx(r->req)->pid);
     note_openers(m, f, h, fuse_req_ctx(r->req)->pid);
     f->exposed += r->size;
     needs_originals(m, f);
@@ -351,17 +360,32 @@ static void review_originals(struct mount *m, struct mapping *f, bool may_end)
     if (needs_originals(m, f) ? f->lacks_originals : may_end && f->recording) mount__sweep(m, f, SWEEP_ALL);
 }
 
-void mount__mappings_enter(struct request *r, bool exclusive)
+static void enter(struct mount *m, struct mapping *f, bool exclusive)
 {
-    struct mount *m = r->m;
-    list_for_each(l, &m->locks.mappings->files)
+    protect(m, f);
+    review_originals(m, f, exclusive);
+}
+
+/* No other mount can have stored anything under the locks of a file while they were delegated to this one. */
+static void enter_guarded(struct request *r, bool exclusive)
+{
+    struct locker_memo *memo = memo_of(r->m, r->node->ino, fuse_req_ctx(r->req)->pid);
+    if (memo->has_entered) return;
+    memo->has_entered = true;
+    list_for_each(l, &r->m->locks.mappings->files)
     {
         struct mapping *f = mapping_of(l);
-        if (!mapping_is_guarded_by(f, r->node->ino)) continue;
-        protect(m, f);
-        review_originals(m, f, exclusive);
-        if (f->ino != r->node->ino) mount__sweep(m, f, SWEEP_STALE);
+        if (f->ino == r->node->ino || !mapping_is_guarded_by(f, r->node->ino)) continue;
+        enter(r->m, f, exclusive);
+        mount__sweep(r->m, f, SWEEP_STALE);
     }
+}
+
+void mount__mappings_enter(struct request *r, bool exclusive)
+{
+    struct mapping *own = mount__mapping_find(r->m, r->node->ino);
+    if (own && !own->is_index) enter(r->m, own, exclusive);
+    enter_guarded(r, exclusive);
     mount__sweeps_await(r);
 }
 
@@ -370,6 +394,7 @@ void mount__mappings_send(void *mount, struct kv_call *call)
     struct mount *m = mount;
     const uint64_t ino = call->op.ino;
     const bool releases = kv_locks_released(m->locks.client, ino) != KV_LOCK_NONE;
+    forget_memos(m->locks.mappings, ino);
     list_for_each(l, &m->locks.mappings->files)
     {
         struct mapping *f = mapping_of(l);
@@ -502,14 +527,7 @@ static void adopt_opener(struct mount *m, uint64_t slot)
     struct handle *h = file && file->kind == SLOT_FILE ? mount__slot_object(&m->ledger, record->target) : NULL;
     if (!h || h->opener) return mount__slot_free(&m->ledger, slot);
     h->opener = slot;
-    if (record->lock_use) note_lock_use(m, h, (pid_t)record->pid, record->lock_use);
-}
-
-/* Earlier releases have recorded no openers. */
-static void adopt_unknown_opener(struct mount *m, struct handle *h)
-{
-    record_opener(m, h, 0);
-    if (kv_locks_in_use(m->locks.client, h->node->ino)) note_lock_use(m, h, 0, USE_LOCKS);
+    if (record->lock_use) note_exclusive_lock(m, h, (pid_t)record->pid);
 }
 
 void mount__mappings_take_over(struct mount *m, bool crashed)
@@ -519,7 +537,7 @@ void mount__mappings_take_over(struct mount *m, bool crashed)
     list_for_each(l, &m->handles)
     {
         struct handle *h = container_of(l, struct handle, link);
-        if (!h->opener) adopt_unknown_opener(m, h);
+        if (!h->opener) record_opener(m, h, 0); /* Earlier releases have recorded none. */
         if (h->node->pages.fills && !fs_tag_of(h->node->ino)) get(m, h->node->ino)->is_index |= is_index(m, h);
     }
     for (uint32_t i = 0; i < m->ledger.count; i++)
@@ -527,7 +545,7 @@ void mount__mappings_take_over(struct mount *m, bool crashed)
     list_for_each(l, &m->handles)
     {
         const struct handle *h = container_of(l, struct handle, link);
-        if (mount__mapping_find(m, h->node->ino)) add_opener(get_for(m, h), identify_opener(m, h, 0));
+        if (mount__mapping_find(m, h->node->ino)) add_opener(m, get_for(m, h), identify_opener(m, h, 0));
     }
     list_for_each(l, &m->locks.mappings->files) consider_earlier_locks(m, mapping_of(l));
 }
@@ -561,7 +579,7 @@ void mount__mappings_load(struct mount *m, struct reader *in)
         const struct slice guards = get_slice32(in);
         in->bad |= guards.n % sizeof ino != 0;
         if (!in->bad) put_bytes(&f->guards, guards);
-        for (unsigned users = get_u8(in); users > 0; users--) add_user(f, (pid_t)get_u32(in));
+        for (unsigned users = get_u8(in); users > 0; users--) add_user(m, f, (pid_t)get_u32(in));
         originals__restore(&f->originals, in);
         m->locks.mappings->original_bytes += originals__bytes(&f->originals);
     }

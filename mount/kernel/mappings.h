@@ -1,10 +1,11 @@
 /* mappings.h - makes a lock protect a mapping as it protects read(2) and write(2).
  *
- * The locks of a file protect its own mappings. They also protect those that the locking process has of files that it
- * does not lock. The indexes of SQLite and LMDB are left out, because only one mount can have them open.
+ * The locks of a file protect its own mappings. They also protect those that the locking process has of other files.
+ * The indexes of SQLite and LMDB are left out, because only one mount can have them open.
  *
  *  1. Dirty pages are committed before the cluster learns of a release. A lock that stays delegated costs nothing.
- *  2. Stale pages are dropped, and the size is raised, before a lock is granted.
+ *  2. Stale pages are dropped, and the size is raised, before a lock is granted. Other files are examined only once for
+ *     each delegation.
  *  3. While another mount may write to other ranges of the file, only the changed bytes of a page are written back
  *     (originals.h).
  *  4. After a lock was lost, the descriptors that were open cannot load pages of its file.
@@ -20,6 +21,7 @@
 
 #define MAPPING_USERS   16U
 #define MAPPING_LOCKERS 16U
+#define MAPPING_MEMOS   509U /* a prime */
 
 struct mapping_user {
     pid_t thread, process; /* The process is 0 until it is needed. */
@@ -46,14 +48,22 @@ struct mapping {
     struct sweep *sweep;  /* NULL if no work is due */
 };
 
+/* What has been done for one thread's locks under one delegation, so that its further locks examine no other file. */
+struct locker_memo {
+    uint64_t ino; /* 0 if the memo is void */
+    uint64_t changes;
+    pid_t thread;
+    bool has_guards, has_entered;
+};
+
 struct mappings {
     struct list files;
     struct omap *by_inode; /* to the address of the file */
     uint64_t original_bytes;
-    /* The handles that have been used for locks, each with the latest pid_t that has locked a part exclusively, if any.
-     */
-    struct omap *locking;
+    struct omap *locking; /* from each handle that has been used for an exclusive lock to the latest such pid_t */
     struct file_locker lockers[MAPPING_LOCKERS]; /* a cache, indexed by the remainder of the thread */
+    struct locker_memo memos[MAPPING_MEMOS];     /* a cache */
+    uint64_t changes;                            /* counts the events that make all memos obsolete */
     struct sweeps sweeps;
 };
 
@@ -100,6 +110,8 @@ bool mount__mappings_accept_version(struct mount *m, struct mapping *f, uint64_t
 
 /* Whether another mount may hold an exclusive lock for other bytes of the file while this one does. */
 bool mount__mapping_shares_writing(const struct mount *m, const struct mapping *f);
+/* Records the version that the pages have after a sweep. */
+void mount__mapping_note_refresh(struct mount *m, struct mapping *f);
 /* The thread asks for a lock or an unlock. */
 void mount__mappings_note_request(struct mount *m, const struct handle *h, pid_t thread, const struct kv_lock *lock);
 /* The thread may release locks by closing the handle. */

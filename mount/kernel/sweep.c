@@ -204,6 +204,7 @@ static bool take_step(struct sweep *s)
         kept_flush(m->kept, prepare_call(s, 0, 0));
         break;
     case STEP_END:
+        if (s->file) mount__mapping_note_refresh(m, s->file);
         s->running.serial = 0;
         if (!s->file) s->queued.serial = 0;
         s->step = STEP_START;

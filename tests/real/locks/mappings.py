@@ -198,6 +198,32 @@ class Mappings(unittest.TestCase):
         self.assertEqual(Process(f"{FIRST}/{self.name}").lock("flock", READ), "ok")
         self.count_under_lock_file(first, second)
 
+    def test_a_lock_file_works_while_its_process_locks_the_data(self):
+        first, second = self.pair()
+        for mapper in first, second:
+            mapper.take("flock", READ)
+        self.count_under_lock_file(first, second)
+
+    def test_a_delegated_lock_protects_a_mapping_that_is_made_later(self):
+        paths, guards = self.create(), self.create(".lock")
+        first, second = Process(guards[0]), Mapper(paths[1])
+        for mode in WRITE, UNLOCK, READ:
+            self.assertEqual(first.lock("flock", mode), "ok")
+        first.call(map_file, first.open(paths[0]), mmap.ACCESS_WRITE)
+        first.call(count)
+        self.assertEqual(first.lock("flock", UNLOCK), "ok")
+        second.fd = second.open(guards[1])
+        second.take("flock", WRITE, True)
+        self.assertEqual(second.call(load, 0, 1)[0], ord(".") + 1)
+
+    def test_a_delegated_lock_examines_no_other_mapping(self):
+        first = Mapper(self.create()[0])
+        first.fd = first.open(self.create(".lock")[0])
+        first.call(count_under_locks, first.fd, 2)
+        before = stats()["cache_hits"]
+        first.call(count_under_locks, first.fd, 200)
+        self.assertLess(stats()["cache_hits"] - before, 20)
+
     def test_a_lock_file_works_with_pages_that_another_program_loaded(self):
         first, second, other, _ = (Mapper(path) for path in self.create() * 2)
         other.call(load, 0, 1)

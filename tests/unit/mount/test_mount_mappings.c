@@ -2,6 +2,7 @@
  */
 #include "helper.h"
 
+#include <sys/file.h>
 #include <sys/mman.h>
 
 enum { PAGE = 4096, WHOLE = -1 };
@@ -93,6 +94,28 @@ static void test_removing_a_lock_file_writes_pages_back(void **state)
     assert_int_equal(b.page[0], 'a');
 }
 
+static void test_lock_file_protects_a_file_that_is_also_locked(void **state)
+{
+    ok(flock(a.fd, LOCK_SH));
+    ok(flock(b.fd, LOCK_SH));
+    ok(a.lock_fd = open(on(0, "also"), O_RDWR | O_CREAT, 0600));
+    ok(b.lock_fd = open(on(1, "also"), O_RDWR));
+    lock(&a, F_WRLCK, WHOLE);
+    pass_on(F_UNLCK);
+}
+
+static void test_each_delegation_refreshes_the_mapping(void **state)
+{
+    ok(a.lock_fd = open(on(0, "turns"), O_RDWR | O_CREAT, 0600));
+    ok(b.lock_fd = open(on(1, "turns"), O_RDWR));
+    for (int turn = 0; turn < 4; turn++) {
+        const struct side *side = turn % 2 ? &b : &a;
+        lock(side, F_WRLCK, WHOLE);
+        assert_int_equal(side->page[0]++, '.' + turn);
+        lock(side, F_UNLCK, WHOLE);
+    }
+}
+
 static void test_ranges_share_a_page(void **state)
 {
     lock(&a, F_WRLCK, 0);
@@ -162,6 +185,8 @@ int main(void)
         mapped_test(test_downgrade_writes_pages_back),
         mapped_test(test_lock_file_protects_the_mapping),
         mapped_test(test_removing_a_lock_file_writes_pages_back),
+        mapped_test(test_lock_file_protects_a_file_that_is_also_locked),
+        mapped_test(test_each_delegation_refreshes_the_mapping),
         mapped_test(test_ranges_share_a_page),
         mapped_test(test_lost_delegation_spares_a_clean_mapping),
         mapped_test(test_lost_lock_stops_page_faults),
