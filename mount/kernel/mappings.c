@@ -261,7 +261,7 @@ void mount__mappings_note_request(struct mount *m, const struct handle *h, pid_t
     mount__mappings_note_locker(m, h, thread);
 }
 
-bool mount__mapping_shares_writing(const struct mount *m, const struct mapping *f)
+static bool shares_ranges(const struct mount *m, const struct mapping *f)
 {
     if (kv_locks_share_writing(m->locks.client, f->ino)) return true;
     for (struct reader in = reader_of(buf_slice(&f->guards)); reader_left(&in);)
@@ -270,9 +270,37 @@ bool mount__mapping_shares_writing(const struct mount *m, const struct mapping *
     return false;
 }
 
-void mount__mapping_note_refresh(struct mount *m, struct mapping *f)
+/* Nothing announces that another mount guards other bytes with another lock file, so that is assumed unless the file is
+ * too large for it. Two mapped files that both have locks are taken to be independent databases. */
+static bool may_have_other_guards(const struct mount *m, const struct mapping *f)
 {
-    if (f->slot) protect(m, f);
+    if (f->is_large && !f->is_shared) return false;
+    for (struct reader in = reader_of(buf_slice(&f->guards)); reader_left(&in);) {
+        const uint64_t guard = get_u64(&in);
+        if (f->has_locks && !f->is_shared && mount__mapping_find(m, guard)) continue;
+        if (kv_locks_in_use(m->locks.client, guard))
+            return mount__node_has_writer(m, mount__node_find(m, f->ino), WRITER_ANY);
+    }
+    return false;
+}
+
+bool mount__mapping_shares_writing(const struct mount *m, const struct mapping *f)
+{
+    return may_have_other_guards(m, f) || shares_ranges(m, f);
+}
+
+bool mount__mapping_is_current(const struct mount *m, const struct mapping *f, uint64_t version)
+{
+    return f->slot && version == record_of(m, f)->detail;
+}
+
+void mount__mapping_note_version(struct mount *m, struct mapping *f, uint64_t version)
+{
+    if (!f->slot) return;
+    protect(m, f);
+    if (f->is_shared || version <= record_of(m, f)->detail) return;
+    f->is_shared = true;
+    m->locks.mappings->changes++;
 }
 
 /* ---- files and pages ---- */
@@ -300,6 +328,7 @@ void mount__mappings_close(struct mount *m, const struct handle *h)
 static bool needs_originals(const struct mount *m, struct mapping *f)
 {
     if (f->is_index || !mount__mapping_shares_writing(m, f)) return false;
+    f->is_shared = f->is_shared || shares_ranges(m, f);
     f->recording = ORIGINALS_ON;
     return true;
 }
@@ -315,7 +344,9 @@ static void limit_originals(struct mount *m)
         if (originals__bytes(&mapping_of(l)->originals) > originals__bytes(&largest->originals))
             largest = mapping_of(l);
     }
-    if (!largest->sweep) mount__sweep(m, largest, SWEEP_ALL);
+    if (largest->sweep) return;
+    mount__sweep(m, largest, largest->is_large ? SWEEP_ALL : SWEEP_STALE | SWEEP_ALL);
+    largest->is_large = true;
 }
 
 void mount__mappings_fill(struct request *r, struct slice data)
@@ -345,6 +376,7 @@ void mount__mappings_changed(struct mount *m, const struct fs_attr *attr)
     if (!f || !f->slot) return;
     protect(m, f);
     if (attr->version == record_of(m, f)->detail + 1) record_of(m, f)->detail++;
+    mount__mapping_note_version(m, f, attr->version);
 }
 
 /* ---- locks ---- */
@@ -559,6 +591,7 @@ void mount__mappings_save(const struct mount *m, struct buf *out)
         put_u64(out, f->ino);
         put_u8(out, f->recording != ORIGINALS_OFF);
         put_u8(out, f->lacks_originals);
+        put_u8(out, f->is_shared);
         put_slice32(out, buf_slice(&f->guards));
         put_u8(out, users);
         for (unsigned i = 0; i < users; i++) put_u32(out, (uint32_t)f->users[i].thread);
@@ -576,6 +609,7 @@ void mount__mappings_load(struct mount *m, struct reader *in)
         struct mapping *f = get(m, ino);
         f->recording = get_u8(in) ? ORIGINALS_ON : ORIGINALS_OFF;
         f->lacks_originals = get_u8(in);
+        f->is_shared = get_u8(in);
         const struct slice guards = get_slice32(in);
         in->bad |= guards.n % sizeof ino != 0;
         if (!in->bad) put_bytes(&f->guards, guards);

@@ -6,8 +6,8 @@
  *  1. Dirty pages are committed before the cluster learns of a release. A lock that stays delegated costs nothing.
  *  2. Stale pages are dropped, and the size is raised, before a lock is granted. Other files are examined only once for
  *     each delegation.
- *  3. While another mount may write to other ranges of the file, only the changed bytes of a page are written back
- *     (originals.h).
+ *  3. While another mount may write to the file under another range or another lock file, only the changed bytes of a
+ *     page are written back (originals.h).
  *  4. After a lock was lost, the descriptors that were open cannot load pages of its file.
  *
  * mappings.c decides what is due, and sweep.c does it. */
@@ -38,6 +38,8 @@ struct mapping {
     struct mapping_user users[MAPPING_USERS]; /* the latest threads that have opened it or loaded pages */
     unsigned next_user;
     bool has_locks, is_index;
+    bool is_shared;   /* Another client has changed it, or could lock other ranges while this one wrote. */
+    bool is_large;    /* Its originals have exceeded their limit. */
     uint64_t exposed; /* the bytes that have been loaded since the last drop began; at first, they are unknown */
     bool crashed;     /* Its pages are from before a crash. */
     bool lapsed;      /* Its dirty pages are from under a delegation that has been lost. */
@@ -45,7 +47,12 @@ struct mapping {
     enum { ORIGINALS_OFF, ORIGINALS_ENDING, ORIGINALS_ON } recording;
     bool lacks_originals; /* Some of the pages that make it exposed have none. */
     bool merging;         /* mapped.c */
-    struct sweep *sweep;  /* NULL if no work is due */
+    struct {
+        uint64_t version; /* that the next one expects */
+        unsigned pending;
+        bool failed;     /* One has failed since none was pending. */
+    } whole;             /* conditional writes of whole pages (mapped.c) */
+    struct sweep *sweep; /* NULL if no work is due */
 };
 
 /* What has been done for one thread's locks under one delegation, so that its further locks examine no other file. */
@@ -110,8 +117,10 @@ bool mount__mappings_accept_version(struct mount *m, struct mapping *f, uint64_t
 
 /* Whether another mount may hold an exclusive lock for other bytes of the file while this one does. */
 bool mount__mapping_shares_writing(const struct mount *m, const struct mapping *f);
-/* Records the version that the pages have after a sweep. */
-void mount__mapping_note_refresh(struct mount *m, struct mapping *f);
+/* Whether the pages lack no change that another client has made up to this version, and no later change is known. */
+bool mount__mapping_is_current(const struct mount *m, const struct mapping *f, uint64_t version);
+/* The file has this version now. If the pages are older, another client has changed it. */
+void mount__mapping_note_version(struct mount *m, struct mapping *f, uint64_t version);
 /* The thread asks for a lock or an unlock. */
 void mount__mappings_note_request(struct mount *m, const struct handle *h, pid_t thread, const struct kv_lock *lock);
 /* The thread may release locks by closing the handle. */

@@ -216,6 +216,26 @@ class Mappings(unittest.TestCase):
         second.take("flock", WRITE, True)
         self.assertEqual(second.call(load, 0, 1)[0], ord(".") + 1)
 
+    def store_under_two_lock_files(self, mappers, suffix, offsets):
+        guards = [self.create(f"{suffix}.lock{at}") for at in range(2)]
+        for at, mapper in enumerate(mappers):
+            mapper.fd = mapper.open(guards[at][at])
+            mapper.take("flock", WRITE, True)
+        for at, mapper in enumerate(mappers):
+            for offset in offsets:
+                mapper.call(store, offset + at, b"x")
+        for mapper in mappers:
+            mapper.take("flock", UNLOCK)
+        for at, mapper in enumerate(mappers):
+            self.assertEqual(mapper.call(lock, mapper.open(guards[1 - at][at]), "flock", READ, True), "ok")
+        for mapper in mappers:
+            self.assertEqual({mapper.call(load, offset, 3) for offset in offsets}, {b"xx."})
+
+    def test_two_lock_files_share_a_page(self):
+        self.store_under_two_lock_files(self.pair("-loaded"), "-loaded", [0])
+        self.store_under_two_lock_files(self.pair("-many", 8 * PAGE), "-many", range(0, 8 * PAGE, 2 * PAGE))
+        self.store_under_two_lock_files([Mapper(path) for path in self.create()], "", [0])
+
     def test_a_delegated_lock_examines_no_other_mapping(self):
         first = Mapper(self.create()[0])
         first.fd = first.open(self.create(".lock")[0])
@@ -382,6 +402,37 @@ class Mappings(unittest.TestCase):
         after = stats()["operations"]
         for name in "read", "write":
             self.assertLess(after.get(name, {"count": 0})["count"] - before.get(name, {"count": 0})["count"], 3, name)
+
+    def test_a_program_that_runs_alone_under_a_lock_file_writes_whole_pages(self):
+        pages = 64
+        first = Mapper(self.create(size=pages * PAGE)[0])
+        first.fd = first.open(self.create(".lock")[0])
+        first.take("flock", WRITE)
+
+        def syncs_without_merging():
+            for at in 0, 2, 4:
+                first.call(store, at, bytes([first.call(load, at, 1)[0] ^ 1]) * (pages // 2), 2 * PAGE)
+            before = stats()
+            first.call(sync)
+            after = stats()
+            return sum(after[name] - before[name] for name in ("cache_hits", "cache_misses")) < pages // 2
+
+        until(syncs_without_merging)  # Writes that overtake each other are merged, with two queries for each.
+        self.assertEqual(self.contents(pages * PAGE), first.call(load, 0, pages * PAGE))
+
+    def test_a_large_mapping_that_is_used_alone_keeps_its_pages(self):
+        size = 12 << 20
+        first = Mapper(self.create(size=size)[0])
+        first.fd = first.open(self.create(".lock")[0])
+        first.take("flock", WRITE)
+
+        def reads_of_a_pass():
+            before = stats()["operations"].get("read", {"count": 0})["count"]
+            for at in range(0, size, 1 << 16):
+                first.call(load, at, 1)
+            return stats()["operations"]["read"]["count"] - before
+
+        until(lambda: reads_of_a_pass() == 0)
 
     def test_originals_beyond_their_limit_go_with_their_pages(self):
         size, step = 24 << 20, 1 << 20

@@ -104,6 +104,21 @@ static void test_lock_file_protects_a_file_that_is_also_locked(void **state)
     pass_on(F_UNLCK);
 }
 
+static void test_two_lock_files_share_a_page(void **state)
+{
+    ok(a.lock_fd = open(on(0, "left"), O_RDWR | O_CREAT, 0600));
+    ok(b.lock_fd = open(on(1, "right"), O_RDWR | O_CREAT, 0600));
+    lock(&a, F_WRLCK, WHOLE);
+    lock(&b, F_WRLCK, WHOLE);
+    a.page[0] = 'a';
+    b.page[1] = 'b';
+    ok(msync((void *)a.page, PAGE, MS_SYNC));
+    ok(msync((void *)b.page, PAGE, MS_SYNC));
+    char contents[3];
+    assert_int_equal(pread(b.fd, contents, sizeof contents, 0), sizeof contents);
+    assert_memory_equal(contents, "ab.", sizeof contents);
+}
+
 static void test_each_delegation_refreshes_the_mapping(void **state)
 {
     ok(a.lock_fd = open(on(0, "turns"), O_RDWR | O_CREAT, 0600));
@@ -186,6 +201,7 @@ int main(void)
         mapped_test(test_lock_file_protects_the_mapping),
         mapped_test(test_removing_a_lock_file_writes_pages_back),
         mapped_test(test_lock_file_protects_a_file_that_is_also_locked),
+        mapped_test(test_two_lock_files_share_a_page),
         mapped_test(test_each_delegation_refreshes_the_mapping),
         mapped_test(test_ranges_share_a_page),
         mapped_test(test_lost_delegation_spares_a_clean_mapping),
