@@ -33,17 +33,26 @@ static bool is_viewer_name(const char *name)
     return text_word_position(names, name) >= 0;
 }
 
-/* A thread that runs a script has the name of the script. */
-static bool runs_viewer_file(pid_t thread)
+/* Passes the path of the thread's executable file, and its last component. */
+static bool runs_file(pid_t thread, bool (*matches)(const char *path, const char *name))
 {
     char link[PROC_PATH_BYTES], path[PATH_MAX] = "";
     if (readlink(proc_path(link, thread, "exe"), path, sizeof path - 1) <= 0) return false;
     char *replaced = strstr(path, " (deleted)");
     if (replaced) *replaced = '\0';
     const char *slash = strrchr(path, '/');
-    if (!slash) return false;
-    return is_viewer_name(slash + 1) || strstr(path, "/systemd/system-generators/");
+    return slash && matches(path, slash + 1);
 }
+
+/* A thread that runs a script has the name of the script. */
+static bool is_viewer_file(const char *path, const char *name)
+{
+    return is_viewer_name(name) || strstr(path, "/systemd/system-generators/");
+}
+
+static bool is_rm_file(const char *path, const char *name) { return strcmp(name, "rm") == 0; }
+
+bool program__ignores_space(pid_t thread) { return runs_file(thread, is_rm_file); }
 
 /* A child of systemd has its name in parentheses while it sets up a sandbox. */
 bool program__is_viewer(pid_t thread)
@@ -51,7 +60,7 @@ bool program__is_viewer(pid_t thread)
     struct proc_status status;
     if (!proc_status(thread, &status)) return false;
     if (strcmp(status.name, "stat") == 0) return certainly_lacks_option(thread, may_select_format);
-    return status.name[0] == '(' || is_viewer_name(status.name) || runs_viewer_file(thread);
+    return status.name[0] == '(' || is_viewer_name(status.name) || runs_file(thread, is_viewer_file);
 }
 
 static bool is_named(pid_t thread, const char *name)

@@ -100,6 +100,10 @@ void mount__last_known_note(struct mount *m, const struct kv_op *op, const struc
 {
     enum root_query query = op->code == KV_SETATTR ? ROOT_ATTR : quickstat__query_of(op);
     if (query == ROOT_QUERIES || (query == ROOT_ATTR && !S_ISDIR(reply->attr.mode))) return;
+    if (query == ROOT_STATFS && reply->status >= 0) {
+        buf_clear(&m->quickstat->space);
+        put_bytes(&m->quickstat->space, reply->data);
+    }
     /* A request from before the first connection has not asked about the volume. */
     if (op->code == KV_STATFS && kv_client_level(m->client) >= LEVEL_0_3) return;
     uint64_t dir = op->code == KV_STATFS ? 0 : quickstat__dir_of(m, op->ino);

@@ -203,6 +203,10 @@ void mount__quickstat_send(struct request *r, uint64_t id)
     struct mount *m = r->m;
     int refusal = quickstat__take_refusal(r->req, id);
     if (refusal) return mount__reply_err(r, refusal);
+    /* A current figure would make each rm wait until the cluster has freed the files of the others. */
+    if (quickstat__query_of(&r->call.op) == ROOT_STATFS && m->quickstat->space.n &&
+        program__ignores_space(caller_of(r)))
+        return send_statfs(r, buf_slice(&m->quickstat->space));
     if (m->ledger.head->quickstat && may_be_directory(m, id) && quickstat__query_of(&r->call.op) != ROOT_QUERIES &&
         !take_repetition(r, id)) {
         r->quickstat.id = id;
@@ -258,5 +262,6 @@ void mount__quickstat_free(struct mount *m)
     list_for_each_safe(link, next, &q->known) quickstat__drop_known(container_of(link, struct known_dir, link));
     if (q->bound.table_fd >= 0) close(q->bound.table_fd);
     buf_free(&q->bound.attrs);
+    buf_free(&q->space);
     free(q);
 }

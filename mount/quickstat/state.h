@@ -53,6 +53,7 @@ struct unchecked_thread {
 
 struct quickstat {
     struct list known; /* The root is the first. */
+    struct buf space;  /* the latest reply to a STATFS of any inode */
     struct timer refresh;
     uint64_t round_due;
     struct stored *stored;
