@@ -171,6 +171,7 @@ kv_sources = files(
   'store/locks/lock_exec.c',
   'store/locks/lock_query.c',
   'store/locks/lock_reclaim.c',
+  'store/locks/namesakes.c',
   'store/locks/readers.c',
   'store/snapshots/holds.c',
   'store/snapshots/last_whole.c',

@@ -162,6 +162,47 @@ static void test_a_restart_ends_only_the_marks_of_the_crashed_process(void **sta
     assert_true(execute(A, mark).off & KV_KEPT_HELD);
 }
 
+/* Returns a new file with the path of the previous one. */
+static uint64_t replace_lock_file(unsigned mount)
+{
+    return execute(mount, (struct kv_op){.code = KV_REPLACE, .name = slice_str("lock")}).attr.ino;
+}
+
+static void use_lock_file(unsigned mount, uint64_t ino)
+{
+    expect(0, mount, 1, ino, EXCLUSIVE);
+    expect(0, mount, 1, ino, UNLOCK);
+}
+
+static void test_a_lock_waits_for_the_delegations_of_replaced_files(void **state)
+{
+    for (unsigned i = 0; i < 3; i++) use_lock_file(A, replace_lock_file(A));
+    assert_int_equal(rig.mounts[A].changes, 3);
+    rig_cut_off(&rig, A, true);
+    use_lock_file(B, execute(B, (struct kv_op){.code = KV_PUT, .name = slice_str("other")}).attr.ino);
+    struct call *next = request(B, 1, replace_lock_file(B), EXCLUSIVE);
+    assert_int_equal(status_within(next, 2000), RIG_PENDING);
+    rig_cut_off(&rig, A, false);
+    assert_int_equal(status_within(next, 3000), 0);
+    assert_int_equal(rig.mounts[A].changes, 6);
+    assert_int_equal(rig.mounts[A].sessions_lost, 0);
+}
+
+static void test_a_replaced_file_of_a_silent_mount_delays_a_lock_only_until_the_eviction(void **state)
+{
+    expect(0, A, 1, replace_lock_file(A), EXCLUSIVE);
+    rig_cut_off(&rig, A, true);
+    const uint64_t ino = replace_lock_file(B);
+    struct call *next = request(B, 1, ino, EXCLUSIVE);
+    assert_int_equal(status_within(next, 5000), RIG_PENDING);
+    assert_int_equal(status_within(next, 10000), 0);
+    rig_cut_off(&rig, B, true);
+    sleep_ms(90000);
+    assert_true(rig_is_dormant(&rig, B));
+    expect(0, C, 1, replace_lock_file(C), EXCLUSIVE);
+    assert_false(rig_is_dormant(&rig, B));
+}
+
 /* Both processes give their first request the same id. */
 static void test_a_grant_to_the_crashed_process_is_not_taken(void **state)
 {
@@ -995,6 +1036,8 @@ int main(void)
         SCENARIO(test_a_late_change_of_a_crashed_mount_is_refused),
         SCENARIO(test_a_restart_accepts_no_other_cluster),
         SCENARIO(test_locks_move_with_the_delegation),
+        SCENARIO(test_a_lock_waits_for_the_delegations_of_replaced_files),
+        SCENARIO(test_a_replaced_file_of_a_silent_mount_delays_a_lock_only_until_the_eviction),
         SCENARIO(test_queries_cost_no_commit),
         SCENARIO(test_queries_evict_a_silent_holder),
         SCENARIO(test_alternating_mounts_stop_delegating),

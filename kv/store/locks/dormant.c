@@ -5,6 +5,7 @@
 
 #include "kv/lock/rows.h"
 #include "kv/store/identities/confine.h"
+#include "kv/store/locks/namesakes.h"
 #include "kv/store/locks/readers.h"
 #include "kv/store/snapshots/holds.h"
 
@@ -63,6 +64,21 @@ static bool obstructs_op(const struct kv_lock *record, const struct kv_op *op)
     return obstructs(record, &request);
 }
 
+static uint64_t dormant_namesake(const struct kv__store *st, const struct kv_op *op)
+{
+    struct lock_table table = {0};
+    struct buf inos = {0};
+    uint64_t found = 0;
+    kv__namesakes_find(st, op, &inos);
+    for (struct reader in = reader_of(buf_slice(&inos)); !found && reader_left(&in);) {
+        kv__lock_load(st->map, get_u64(&in), &table);
+        if (kv__is_dormant(st->map, kv__lock_delegate_of(&table))) found = kv__lock_delegate_of(&table);
+    }
+    kv__lock_table_free(&table);
+    buf_free(&inos);
+    return found;
+}
+
 uint64_t kv__dormant_obstacle(const struct kv__store *st, const struct kv_op *op)
 {
     struct lock_table table = {0};
@@ -74,7 +90,7 @@ uint64_t kv__dormant_obstacle(const struct kv__store *st, const struct kv_op *op
     for (size_t i = 0; !reader_returns && !found && i < table.n; i++)
         if (obstructs_op(&table.v[i], op) && kv__is_dormant(st->map, table.v[i].session)) found = table.v[i].session;
     kv__lock_table_free(&table);
-    return found;
+    return found ? found : dormant_namesake(st, op);
 }
 
 static bool obstructs_waiter(const struct lock_table *table, uint64_t session)

@@ -5,6 +5,7 @@
 #include "kv/lock/rows.h"
 #include "kv/store/leases/interrupted.h"
 #include "kv/store/locks/locks.h"
+#include "kv/store/locks/namesakes.h"
 #include "kv/store/locks/readers.h"
 
 /* A delegation travels in a reply, which is stored in one row for retries. */
@@ -61,11 +62,11 @@ static bool can_delegate(const struct lock_table *table)
     return table->n <= DELEGATED_RECORDS_MAX;
 }
 
-static void delegate(struct lock_table *table, uint64_t session, struct lock_table *out)
+static void delegate(struct lock_table *table, uint64_t session, uint64_t path_hash, struct lock_table *out)
 {
     for (size_t i = 0; i < table->n; i++) kv__lock_append(out, &table->v[i]);
     table->n = 0;
-    kv__lock_append(table, &(struct kv_lock){.session = session, .state = KV_LOCK_DELEGATED});
+    kv__lock_append(table, &(struct kv_lock){.session = session, .owner = path_hash, .state = KV_LOCK_DELEGATED});
 }
 
 /* ---- operations on one file ---- */
@@ -105,12 +106,30 @@ static bool recall_readers(struct kv__store *st, const struct kv_lock *lock, str
     return c->result.outcome == LOCK_RECALLING;
 }
 
+/* Returns whether the operation must be repeated. */
+static bool recall_namesakes(struct kv__store *st, const struct kv_op *op, struct change *c)
+{
+    struct lock_table table = {0};
+    struct buf inos = {0};
+    kv__namesakes_find(st, op, &inos);
+    for (struct reader in = reader_of(buf_slice(&inos)); reader_left(&in);) {
+        const uint64_t ino = get_u64(&in);
+        kv__lock_load(st->map, ino, &table);
+        check(ino != op->ino && kv__lock_delegate_of(&table));
+        c->result = recall(st, &table.v[0]);
+        kv__locks_save(st, ino, &table);
+    }
+    kv__lock_table_free(&table);
+    buf_free(&inos);
+    return c->result.outcome == LOCK_RECALLING;
+}
+
 /* The request's owner keeps its locks meanwhile. */
-static bool waits_for_readers(struct kv__store *st, const struct kv_op *op, struct change *c)
+static bool waits_for_delegations(struct kv__store *st, const struct kv_op *op, struct change *c)
 {
     struct kv_lock request = c->in.v[0];
     if (op->flags & LOCK_ONE_MOUNT) request.type = KV_LOCK_EXCLUSIVE;
-    if (op->mode > LOCK_TEST || !recall_readers(st, &request, c)) return false;
+    if (op->mode > LOCK_TEST || !(recall_readers(st, &request, c) || recall_namesakes(st, op, c))) return false;
     c->result.holds = kv__lock_execute(&c->table, LOCK_TEST, &request, NULL).holds;
     return true;
 }
@@ -121,7 +140,7 @@ static int execute_request(struct kv__store *st, const struct kv_op *op, struct 
     uint64_t session = st->cur.id;
     if (c->in.n == 0 || (c->in.n > 1 && st->level < LEVEL_0_10) || op->mode > LOCK_WITHDRAW) return -EINVAL;
     if (kv__lock_delegate_of(&c->table) || kv__readers_include(&c->table, session)) return -EINVAL;
-    if (waits_for_readers(st, op, c)) return 0;
+    if (waits_for_delegations(st, op, c)) return 0;
     const struct lock_table scope = {.v = c->in.v + 1, .n = c->in.n - 1};
     const struct kv_lock *held = op->flags & LOCK_ONE_MOUNT ? kv__lock_held_elsewhere(&c->table, &c->in.v[0]) : NULL;
     const struct kv_lock elsewhere = held ? *held : (struct kv_lock){0};
@@ -133,7 +152,7 @@ static int execute_request(struct kv__store *st, const struct kv_op *op, struct 
     c->result.shared = has_other_sessions(&c->table, session);
     c->result.delegated = op->flags & LOCK_DELEGATE && !c->result.shared && can_delegate(&c->table);
     if (c->result.delegated)
-        delegate(&c->table, session, &c->out);
+        delegate(&c->table, session, kv__lock_path_hash(st, op->ino), &c->out);
     else if (op->flags & LOCK_DELEGATE_READS)
         c->result.delegated = kv__readers_delegate(&c->table, session, &scope, &c->out);
     return 0;

@@ -311,6 +311,22 @@ class Mappings(unittest.TestCase):
                     mapper.call(os.close, mapper.fd)
                 self.assertEqual(second.call(load, 0, 1)[0], ord(".") + 4)
 
+    def test_an_idle_lock_file_that_another_mount_removes_passes_stores_on(self):
+        def move_directory(path):
+            move_away(os.path.dirname(path))
+            os.mkdir(os.path.dirname(path))
+
+        removals = {"unlink": os.unlink, "rename": move_away, "replace": replace, "directory": move_directory}
+        for name, remove in removals.items():
+            with self.subTest(removal=name):
+                first, second = self.pair("-" + name)
+                path = f"{self.name}-{name}.d/lock"
+                Path(SECOND, path).parent.mkdir()
+                first.call(count_under_locks, first.open(f"{FIRST}/{path}"), 1)
+                remove(f"{SECOND}/{path}")
+                second.call(count_under_locks, second.open(f"{SECOND}/{path}"), 1)
+                self.assertEqual(second.call(load, 0, 1)[0], ord(".") + 2)
+
     def test_a_mapped_file_can_replace_the_locked_one(self):
         size = 128 * PAGE
         old, new = self.create(), self.create(".new", size)
