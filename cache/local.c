@@ -295,6 +295,16 @@ static enum verdict try_change(struct cache *c, const struct kv_op *op, bool may
     return verdict;
 }
 
+/* The stream has no conditions, and needs none: under the exclusive lease, the replica has the latest version. */
+static enum verdict try_conditional_write(struct cache *c, const struct kv_op *op, bool may_ask, struct kv_reply *reply)
+{
+    struct fs_attr attr;
+    struct kv_op plain = *op;
+    plain.flags = 0;
+    if (fs_getattr(c->fs, op->ino, &attr) || op->flags != kv_if_version(attr.version)) return VERDICT_FORWARD;
+    return try_change(c, &plain, may_ask, reply);
+}
+
 /* cp(1) uses copy_file_range for every file. A small copy becomes a read and a write, and a copy at the end of the
  * source changes nothing, so neither needs a commit. */
 static enum verdict try_copy(struct cache *c, const struct kv_op *op, bool may_ask, struct kv_reply *reply)
@@ -331,7 +341,8 @@ enum verdict cache__try_local(struct cache *c, const struct kv_op *op, bool may_
     } else if (op->code == KV_COPY_RANGE) {
         verdict = try_copy(c, op, may_ask, reply);
     } else if (c->config.writeback && c->epoch.credit) {
-        verdict = try_change(c, op, may_ask, reply);
+        const bool is_conditional = op->code == KV_WRITE && op->flags & KV_CONDITIONAL;
+        verdict = (is_conditional ? try_conditional_write : try_change)(c, op, may_ask, reply);
     }
     cache__send_wanted(c);
     return verdict;

@@ -54,14 +54,6 @@ void mount__replay(struct mount *m, struct slice request)
     m->in = input;
 }
 
-/* The store does not check the condition of a write that arrives in the write-back stream. */
-static bool must_write_through(const struct request *r)
-{
-    const struct kv_op *op = &r->call.op;
-    return (op->code == KV_WRITE && op->flags & KV_CONDITIONAL) ||
-           (mount__export_from_nfs(r) && kv_is_change(op->code));
-}
-
 void mount__send(struct request *r)
 {
     struct mount *m = r->m;
@@ -76,7 +68,7 @@ void mount__send(struct request *r)
     mount__alias_remove(r);
     int refusal = kv_changes_snapshot(&r->call.op);
     if (refusal) return on_done(&r->call, &(struct kv_reply){.status = refusal});
-    if (must_write_through(r)) return kept_write_through(m->kept, &r->call);
+    if (mount__export_from_nfs(r) && kv_is_change(r->call.op.code)) return kept_write_through(m->kept, &r->call);
     mount__call(m, &r->call);
 }
 

@@ -209,7 +209,6 @@ static void fail_write_back(struct request *r, int status, const char *reason)
 
 static void finish_part(struct request *r, const struct kv_reply *reply);
 static bool begin_merge(struct request *r);
-static bool begin_whole(struct request *r);
 
 /* The kernel is told that kept pages have been written. It would report an error only once, to whichever call came
  * next, and a close(2) that fails in this way sends no FLUSH, so the process would keep its locks. */
@@ -222,7 +221,7 @@ static void write_next_part(struct request *r)
         struct byte_range part = next_part(r, rest.off);
         if (part.off == part.end) return end_write_back(r);
         if (!r->overwrite.refusal) {
-            if (begin_whole(r) || begin_merge(r)) return;
+            if (begin_merge(r)) return;
             r->call.op = write_of(r, part);
             return mount__send(r);
         }
@@ -347,77 +346,6 @@ static bool begin_merge(struct request *r)
     f->merging = true;
     r->overwrite.merges++;
     r->finish = read_contents;
-    r->call.op = (struct kv_op){.code = KV_GETATTR, .ino = r->node->ino};
-    mount__send(r);
-    return true;
-}
-
-/* ---- whole pages. Merges take turns, which would slow down a program that runs alone. Until the file turns out to be
- * shared, its pages are therefore written whole and in parallel, each on the condition that the file has the version
- * that the previous one produces. ---- */
-
-/* If another client's change takes the version of a write, that write fails, but the next one succeeds. */
-static void finish_whole(struct request *r, const struct kv_reply *reply)
-{
-    struct mapping *f = mount__mapping_find(r->m, r->node->ino);
-    if (reply->status >= 0 && f->whole.failed && f->is_shared)
-        trace_error(r->m->trace,
-                    "mount: another mount began to change inode %llu while its mapping was written back; check its %zu "
-                    "bytes at offset %llu, and use one lock file for each page",
-                    (unsigned long long)f->ino, (size_t)r->size, (unsigned long long)r->off);
-    f->whole.pending--;
-    f->whole.failed = f->whole.pending && (f->whole.failed || reply->status < 0);
-    if (reply->status != QE_MISMATCH) return finish_part(r, reply);
-    write_next_part(r);
-}
-
-static void send_whole(struct request *r, struct mapping *f)
-{
-    f->whole.pending++;
-    r->finish = finish_whole;
-    r->call.op = write_of(r, (struct byte_range){r->off, r->off + r->size});
-    r->call.op.flags = kv_if_version(f->whole.version++);
-    mount__send(r);
-}
-
-static bool is_intact(const struct request *r)
-{
-    const struct byte_range all = {r->off, r->off + r->size};
-    const struct byte_range part = overwritten__next_intact(&r->node->overwritten, all);
-    return part.off == all.off && part.end == all.end && !is_changing(r, all);
-}
-
-static void send_first_whole(struct request *r, const struct kv_reply *reply)
-{
-    struct node *node = r->node;
-    struct mapping *f = mount__mapping_find(r->m, node->ino);
-    if (reply->status < 0) return abandon_merge(r, reply);
-    mount__mapping_note_version(r->m, f, reply->attr.version);
-    if (f->is_shared || !mount__mapping_is_current(r->m, f, reply->attr.version) || !is_intact(r))
-        return finish_merge(r, &(struct kv_reply){.status = QE_MISMATCH});
-    f->merging = false;
-    f->whole.version = reply->attr.version;
-    send_whole(r, f);
-    resume_waiters(node);
-}
-
-/* Returns false if only the changes may be written. A request has one attempt, which counts as a merge. */
-static bool begin_whole(struct request *r)
-{
-    struct mapping *f = recording_of(r);
-    if (!f || f->is_shared || f->crashed || f->whole.failed || r->overwrite.merges || !is_intact(r)) return false;
-    if (r->overwrite.written_to != r->off || kv_client_level(r->m->client) < LEVEL_0_8) return false;
-    if (f->merging) {
-        wait_for_change(r, write_next_part);
-        return true;
-    }
-    r->overwrite.merges++;
-    if (f->whole.pending) {
-        send_whole(r, f);
-        return true;
-    }
-    f->merging = true;
-    r->finish = send_first_whole;
     r->call.op = (struct kv_op){.code = KV_GETATTR, .ino = r->node->ino};
     mount__send(r);
     return true;

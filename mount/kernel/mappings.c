@@ -261,37 +261,30 @@ void mount__mappings_note_request(struct mount *m, const struct handle *h, pid_t
     mount__mappings_note_locker(m, h, thread);
 }
 
-static bool shares_ranges(const struct mount *m, const struct mapping *f)
+/* Nothing announces that another mount guards other bytes with another lock file, so that is assumed. The exception is
+ * a large file that no other client has changed, whose pages would be dropped again and again. */
+bool mount__mapping_shares_writing(const struct mount *m, const struct mapping *f)
 {
+    const bool seems_private = f->is_large && !f->is_shared;
     if (kv_locks_share_writing(m->locks.client, f->ino)) return true;
-    for (struct reader in = reader_of(buf_slice(&f->guards)); reader_left(&in);)
-        if (kv_locks_share_writing(m->locks.client, get_u64(&in)))
-            return mount__node_has_writer(m, mount__node_find(m, f->ino), WRITER_ANY);
-    return false;
-}
-
-/* Nothing announces that another mount guards other bytes with another lock file, so that is assumed unless the file is
- * too large for it. Two mapped files that both have locks are taken to be independent databases. */
-static bool may_have_other_guards(const struct mount *m, const struct mapping *f)
-{
-    if (f->is_large && !f->is_shared) return false;
     for (struct reader in = reader_of(buf_slice(&f->guards)); reader_left(&in);) {
         const uint64_t guard = get_u64(&in);
-        if (f->has_locks && !f->is_shared && mount__mapping_find(m, guard)) continue;
-        if (kv_locks_in_use(m->locks.client, guard))
+        if (seems_private ? kv_locks_share_writing(m->locks.client, guard) : kv_locks_in_use(m->locks.client, guard))
             return mount__node_has_writer(m, mount__node_find(m, f->ino), WRITER_ANY);
     }
     return false;
 }
 
-bool mount__mapping_shares_writing(const struct mount *m, const struct mapping *f)
+static bool needs_originals(const struct mount *m, struct mapping *f)
 {
-    return may_have_other_guards(m, f) || shares_ranges(m, f);
+    if (f->is_index || !mount__mapping_shares_writing(m, f)) return false;
+    f->recording = ORIGINALS_ON;
+    return true;
 }
 
-bool mount__mapping_is_current(const struct mount *m, const struct mapping *f, uint64_t version)
+static bool may_be_dirty(const struct mount *m, const struct mapping *f)
 {
-    return f->slot && version == record_of(m, f)->detail;
+    return (f->exposed || f->sweep) && mount__node_has_writer(m, mount__node_find(m, f->ino), WRITER_ANY);
 }
 
 void mount__mapping_note_version(struct mount *m, struct mapping *f, uint64_t version)
@@ -300,7 +293,12 @@ void mount__mapping_note_version(struct mount *m, struct mapping *f, uint64_t ve
     protect(m, f);
     if (f->is_shared || version <= record_of(m, f)->detail) return;
     f->is_shared = true;
-    m->locks.mappings->changes++;
+    if (!f->is_large || !needs_originals(m, f) || !f->lacks_originals || !may_be_dirty(m, f)) return;
+    trace_warn(m->trace,
+               "mount: another client has changed inode %llu, whose mapping exceeds an eighth of cache=; if two lock "
+               "files guard one of its pages, check the data and use a single lock file",
+               (unsigned long long)f->ino);
+    mount__sweep(m, f, SWEEP_ALL);
 }
 
 /* ---- files and pages ---- */
@@ -323,14 +321,6 @@ void mount__mappings_close(struct mount *m, const struct handle *h)
     struct file_opener *opener = find_opener(f, h->id);
     if (opener) *opener = f->openers[--f->opener_count];
     if (h->node->handles == 1) free_mapping(m, f);
-}
-
-static bool needs_originals(const struct mount *m, struct mapping *f)
-{
-    if (f->is_index || !mount__mapping_shares_writing(m, f)) return false;
-    f->is_shared = f->is_shared || shares_ranges(m, f);
-    f->recording = ORIGINALS_ON;
-    return true;
 }
 
 /* An original can go only after its page. */
@@ -380,11 +370,6 @@ void mount__mappings_changed(struct mount *m, const struct fs_attr *attr)
 }
 
 /* ---- locks ---- */
-
-static bool may_be_dirty(const struct mount *m, const struct mapping *f)
-{
-    return (f->exposed || f->sweep) && mount__node_has_writer(m, mount__node_find(m, f->ino), WRITER_ANY);
-}
 
 /* Originals begin with a drop of the pages that have none, and end with a drop too. */
 static void review_originals(struct mount *m, struct mapping *f, bool may_end)

@@ -38,7 +38,7 @@ struct mapping {
     struct mapping_user users[MAPPING_USERS]; /* the latest threads that have opened it or loaded pages */
     unsigned next_user;
     bool has_locks, is_index;
-    bool is_shared;   /* Another client has changed it, or could lock other ranges while this one wrote. */
+    bool is_shared;   /* Another client has changed it. */
     bool is_large;    /* Its originals have exceeded their limit. */
     uint64_t exposed; /* the bytes that have been loaded since the last drop began; at first, they are unknown */
     bool crashed;     /* Its pages are from before a crash. */
@@ -47,12 +47,7 @@ struct mapping {
     enum { ORIGINALS_OFF, ORIGINALS_ENDING, ORIGINALS_ON } recording;
     bool lacks_originals; /* Some of the pages that make it exposed have none. */
     bool merging;         /* mapped.c */
-    struct {
-        uint64_t version; /* that the next one expects */
-        unsigned pending;
-        bool failed;     /* One has failed since none was pending. */
-    } whole;             /* conditional writes of whole pages (mapped.c) */
-    struct sweep *sweep; /* NULL if no work is due */
+    struct sweep *sweep;  /* NULL if no work is due */
 };
 
 /* What has been done for one thread's locks under one delegation, so that its further locks examine no other file. */
@@ -117,8 +112,6 @@ bool mount__mappings_accept_version(struct mount *m, struct mapping *f, uint64_t
 
 /* Whether another mount may hold an exclusive lock for other bytes of the file while this one does. */
 bool mount__mapping_shares_writing(const struct mount *m, const struct mapping *f);
-/* Whether the pages lack no change that another client has made up to this version, and no later change is known. */
-bool mount__mapping_is_current(const struct mount *m, const struct mapping *f, uint64_t version);
 /* The file has this version now. If the pages are older, another client has changed it. */
 void mount__mapping_note_version(struct mount *m, struct mapping *f, uint64_t version);
 /* The thread asks for a lock or an unlock. */

@@ -294,6 +294,29 @@ static void a_busy_program_does_not_delay_a_pause_for_ever(void **state)
     rig_stop(&r);
 }
 
+static void a_conditional_write_is_local_only_if_the_version_matches(void **state)
+{
+    struct rig r;
+    rig_start(&r, true, ROOMY);
+    const uint64_t ino = leased_file(&r, "f", 2).ino;
+    struct kv_op write = {.code = KV_WRITE, .ino = ino, .data = slice_str("a")};
+    for (unsigned i = 0; i < 3; i++) assert_int_equal(rig_call(&r.a, write), 0);
+    write.flags = kv_if_version(r.a.reply.attr.version);
+    write.data = slice_str("b");
+    assert_int_equal(rig_call(&r.a, write), 0);
+    assert_int_equal(r.a.took_ns, 0);
+    write.data = slice_str("c");
+    assert_int_equal(rig_call(&r.a, write), QE_MISMATCH);
+    assert_string_equal(rig_read(&r.b, ino), "b0");
+
+    assert_int_equal(rig_call(&r.a, (struct kv_op){.code = KV_GETATTR, .ino = ino}), 0);
+    write.flags = kv_if_version(r.a.reply.attr.version);
+    rig_append(&r.b, ino, "x");
+    assert_int_equal(rig_call(&r.a, write), QE_MISMATCH);
+    assert_string_equal(rig_read(&r.b, ino), "b0x");
+    rig_stop(&r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -309,6 +332,7 @@ int main(void)
         cmocka_unit_test(a_cancelled_change_is_not_repeated_after_a_recall),
         cmocka_unit_test(recalls_in_a_directory_release_only_its_children),
         cmocka_unit_test(a_busy_program_does_not_delay_a_pause_for_ever),
+        cmocka_unit_test(a_conditional_write_is_local_only_if_the_version_matches),
     };
     cmocka_set_test_filter(getenv("QFS_ONLY"));
     return cmocka_run_group_tests(tests, NULL, NULL);

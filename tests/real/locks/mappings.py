@@ -6,6 +6,7 @@ import mmap
 import os
 import signal
 import threading
+import time
 import unittest
 from pathlib import Path
 
@@ -50,6 +51,25 @@ def count_under_locks(fd, rounds):
         lock(fd, "posix", WRITE, True, 0, 1)
         count()
         lock(fd, "posix", UNLOCK, False, 0, 1)
+
+
+def sync_under_locks(fd, pages, byte, delay):
+    time.sleep(delay)
+    for turn in range(10):
+        lock(fd, "flock", WRITE, True)
+        for page in pages:
+            store(page * PAGE + 4 * turn + byte, b"x")
+        sync()
+        lock(fd, "flock", UNLOCK)
+
+
+def store_to_new_files(prefix, files):
+    for number in range(files):
+        fd = os.open(f"{prefix}{number}", os.O_RDWR | os.O_CREAT)
+        os.ftruncate(fd, PAGE)
+        with mmap.mmap(fd, 0) as view:
+            view[:3] = b"a\0a"
+        os.close(fd)
 
 
 def map_in_thread(path):
@@ -236,6 +256,32 @@ class Mappings(unittest.TestCase):
         self.store_under_two_lock_files(self.pair("-many", 8 * PAGE), "-many", range(0, 8 * PAGE, 2 * PAGE))
         self.store_under_two_lock_files([Mapper(path) for path in self.create()], "", [0])
 
+    def test_two_lock_files_share_a_page_among_parallel_writes(self):
+        pages = range(0, 64, 8), range(56, 64, 8)
+        for run in range(25):
+            mappers = [Mapper(path) for path in self.create(f"-{run}", 64 * PAGE)]
+            for at, mapper in enumerate(mappers):
+                mapper.fd = mapper.open(f"{(FIRST, SECOND)[at]}/{self.name}-{run}.lock{at}")
+            for at, mapper in enumerate(mappers):
+                mapper.start(sync_under_locks, mapper.fd, pages[at], at, at * run / 1000)
+            self.assertEqual([mapper.result() for mapper in mappers], [None, None])
+            self.assertEqual(Path(SECOND, f"{self.name}-{run}").read_bytes()[56 * PAGE:][:40], b"xx.." * 10)
+            kill_all()
+
+    def test_two_mapped_lock_files_share_a_page_of_a_locked_file(self):
+        mappers = self.pair()
+        for at, mapper in enumerate(mappers):
+            mapper.take("flock", READ)
+            mapper.fd = mapper.open(self.create(f".lock{at}")[at])
+            mapper.call(map_file, mapper.fd, mmap.ACCESS_READ)
+            self.assertEqual(mapper.call(load, 0, 1, 1), b".")
+            mapper.take("flock", WRITE)
+        for at, mapper in enumerate(mappers):
+            mapper.call(store, at, b"x")
+        for mapper in mappers:
+            mapper.call(sync)
+        self.assertEqual(self.contents(3), b"xx.")
+
     def test_a_delegated_lock_examines_no_other_mapping(self):
         first = Mapper(self.create()[0])
         first.fd = first.open(self.create(".lock")[0])
@@ -419,22 +465,18 @@ class Mappings(unittest.TestCase):
         for name in "read", "write":
             self.assertLess(after.get(name, {"count": 0})["count"] - before.get(name, {"count": 0})["count"], 3, name)
 
-    def test_a_program_that_runs_alone_under_a_lock_file_writes_whole_pages(self):
-        pages = 64
-        first = Mapper(self.create(size=pages * PAGE)[0])
-        first.fd = first.open(self.create(".lock")[0])
-        first.take("flock", WRITE)
+    def test_closing_mapped_files_under_a_lock_file_adds_no_synchronous_change(self):
+        def synchronous_changes(process, suffix):
+            before = stats()["synchronous_changes"]
+            self.assertIsNone(process.call(store_to_new_files, f"{FIRST}/{self.name}/{suffix}", 50))
+            return stats()["synchronous_changes"] - before
 
-        def syncs_without_merging():
-            for at in 0, 2, 4:
-                first.call(store, at, bytes([first.call(load, at, 1)[0] ^ 1]) * (pages // 2), 2 * PAGE)
-            before = stats()
-            first.call(sync)
-            after = stats()
-            return sum(after[name] - before[name] for name in ("cache_hits", "cache_misses")) < pages // 2
-
-        until(syncs_without_merging)  # Writes that overtake each other are merged, with two queries for each.
-        self.assertEqual(self.contents(pages * PAGE), first.call(load, 0, pages * PAGE))
+        first = Process(self.create(".lock")[0])
+        Path(FIRST, self.name).mkdir()
+        without_lock = min(synchronous_changes(first, f"free{run}-") for run in range(3))
+        self.assertEqual(first.lock("flock", WRITE), "ok")
+        self.assertLess(synchronous_changes(first, "locked"), without_lock + 25)
+        self.assertEqual(Path(SECOND, self.name, "locked49").read_bytes()[:4], b"a\0a\0")
 
     def test_a_large_mapping_that_is_used_alone_keeps_its_pages(self):
         size = 12 << 20
@@ -449,6 +491,16 @@ class Mappings(unittest.TestCase):
             return stats()["operations"]["read"]["count"] - before
 
         until(lambda: reads_of_a_pass() == 0)
+        second = Process(f"{SECOND}/{self.name}")
+        second.call(os.pwrite, second.fd, b"b", PAGE)
+        first.call(store, 0, b"a")
+        first.call(sync)
+        self.assertIn("exceeds an eighth of cache=", self.log())
+        until(lambda: first.call(load, PAGE, 1) == b"b")
+        first.call(store, 1, b"a")
+        second.call(os.pwrite, second.fd, b"b", 2)
+        first.call(sync)
+        self.assertEqual(self.contents(4), b"aab.")
 
     def test_originals_beyond_their_limit_go_with_their_pages(self):
         size, step = 24 << 20, 1 << 20
