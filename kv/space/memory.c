@@ -21,7 +21,6 @@
 #define LEASE_BYTES    UINT64_C(128)
 
 enum {
-    EMPTY_FILE_BYTES = 64,
     COPIED_EXTENTS_MAX = 16384,
     FEW_LEASES = 1024,
     FEW_SESSIONS = 1024,
@@ -63,7 +62,7 @@ uint64_t memory_majority_budget(const uint64_t *budgets, unsigned n, unsigned vo
 
 uint64_t memory_files_left(uint64_t budget, uint64_t map_bytes)
 {
-    return (plan_minus(budget, map_bytes) + EMPTY_FILE_BYTES - 1) / EMPTY_FILE_BYTES;
+    return (plan_minus(budget, map_bytes) + FILE_BYTES - 1) / FILE_BYTES;
 }
 
 /* ---- changes ---- */
