@@ -21,6 +21,7 @@
 #define LEASE_BYTES    UINT64_C(128)
 
 enum {
+    ASSUMED_FILES = 1024, /* the weight of FILE_BYTES in the average size of a file */
     COPIED_EXTENTS_MAX = 16384,
     FEW_LEASES = 1024,
     FEW_SESSIONS = 1024,
@@ -60,9 +61,10 @@ uint64_t memory_majority_budget(const uint64_t *budgets, unsigned n, unsigned vo
     return best;
 }
 
-uint64_t memory_files_left(uint64_t budget, uint64_t map_bytes)
+uint64_t memory_files_left(uint64_t budget, uint64_t map_bytes, uint64_t files)
 {
-    return (plan_minus(budget, map_bytes) + FILE_BYTES - 1) / FILE_BYTES;
+    uint64_t average = (map_bytes + ASSUMED_FILES * FILE_BYTES) / (files + ASSUMED_FILES) + 1;
+    return (plan_minus(budget, map_bytes) + average - 1) / average;
 }
 
 /* ---- changes ---- */

@@ -25,8 +25,8 @@ static inline uint64_t memory_share(uint64_t budget) { return budget / 8; }
  * voters that are in contact, because the quorum depends on them. An older release reports 0, which limits nothing. */
 uint64_t memory_majority_budget(const uint64_t *budgets, unsigned n, unsigned voters);
 
-/* Estimates how many more small files fit. Using the average size would let a deletion lower the result. */
-uint64_t memory_files_left(uint64_t budget, uint64_t map_bytes);
+/* Estimates how many more files fit, if they resemble the present ones. */
+uint64_t memory_files_left(uint64_t budget, uint64_t map_bytes, uint64_t files);
 
 /* Returns a generous estimate of what a change adds to the map. */
 uint64_t memory_growth_of(const struct kv_op *op);

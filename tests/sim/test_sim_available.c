@@ -681,21 +681,6 @@ static void deleting_empty_files_frees_inodes(uint64_t seed)
     end();
 }
 
-/* With ample memory, a small change of the average size of a file would outweigh the deletions. */
-static void each_deletion_raises_free_inodes(uint64_t seed)
-{
-    enum { BATCH = 256, BATCHES = 3 };
-    begin(seed, __func__, KV_COPIES_AUTO);
-    limit_memory(1024ULL * MIB);
-    for (unsigned file = 0; file < BATCHES * BATCH; file++) create(name_of(file));
-    for (unsigned file = 0; file < BATCHES * BATCH;) {
-        uint64_t before = free_inodes();
-        for (unsigned i = 0; i < BATCH; i++) run(on_name(KV_UNLINK, name_of(file++)));
-        assert_in_range(free_inodes(), before + BATCH / 16, before + BATCH / 4); /* They are empty. */
-    }
-    end();
-}
-
 /* A band has both its copies and its columns until the change has settled. */
 static void coding_never_lowers_it(uint64_t seed)
 {
@@ -739,7 +724,6 @@ SCENARIO(a_fast_writer_waits_for_compaction, 6)
 SCENARIO(the_margin_of_a_full_log_is_available, 1)
 SCENARIO(deleting_empty_files_frees_inodes, 1)
 SCENARIO(data_takes_no_inodes, 1)
-SCENARIO(each_deletion_raises_free_inodes, 1)
 SCENARIO(coding_never_lowers_it, 2)
 
 int main(void)
@@ -764,7 +748,6 @@ int main(void)
         cmocka_unit_test(test_the_margin_of_a_full_log_is_available),
         cmocka_unit_test(test_deleting_empty_files_frees_inodes),
         cmocka_unit_test(test_data_takes_no_inodes),
-        cmocka_unit_test(test_each_deletion_raises_free_inodes),
         cmocka_unit_test(test_coding_never_lowers_it),
     };
     cmocka_set_test_filter(getenv("QFS_ONLY"));

@@ -227,8 +227,8 @@ void kv__memory_withhold_delegation(const struct kv_server *s, const struct kv_o
 
 uint64_t kv__memory_files_max(const struct kv_server *s)
 {
-    uint64_t budget = s->memory->budget;
-    return budget ? count_files(s) + memory_files_left(budget, map_bytes(s)) : 0;
+    uint64_t files = count_files(s), budget = s->memory->budget;
+    return budget ? files + memory_files_left(budget, map_bytes(s), files) : 0;
 }
 
 /* ---- the largest owners ---- */
