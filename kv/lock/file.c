@@ -414,7 +414,8 @@ static uint64_t next_wakeup(const struct lock_file *file, uint64_t now)
     bool quiet = list_empty(&file->requests) && file->location != LOCK_UNPUBLISHED;
     uint64_t at = now + (quiet ? IDLE_NS : REVIEW_NS);
     if (file->location == LOCK_IN_MOUNT) at = min_u64(at, now + RISKY_IDLE_NS);
-    if (end_of_turn(file, now) > now) at = min_u64(at, end_of_turn(file, now));
+    const uint64_t turn_ends = end_of_turn(file, now);
+    if (turn_ends > now) at = min_u64(at, turn_ends);
     if (file->rpc.not_before > now) at = min_u64(at, file->rpc.not_before);
     list_for_each(l, &file->requests)
     {

@@ -1,6 +1,8 @@
 /* safety.c - see safety.h. */
 #include "kv/space/safety.h"
 
+#include "raft/log/margin.h"
+
 #define FOLLOWING_S 5 /* A node that is less far behind is following the log. */
 
 #define for_each_member(m, v)                                                                                          \
@@ -298,12 +300,12 @@ void safety_input(const struct safety_view *v, struct forecast_input *out)
  * log_closed_to_moves() and raft__data_kept_free(). */
 static uint64_t withheld_bytes(const struct status *node, bool has_bands)
 {
-    enum { CLOSED_DIVISOR = 2, KEPT_DIVISOR = 10 };
     if (!node || !node->disks.n) return 0;
     const struct status_disk *data = node->disks.v;
     bool stands_in = true;
     for (size_t i = 1; i < node->disks.n; i++) stands_in &= node->disks.v[i].faulty || !node->disks.v[i].free;
-    const uint64_t bytes = (has_bands ? data->size / CLOSED_DIVISOR : 0) + (stands_in ? data->size / KEPT_DIVISOR : 0);
+    const uint64_t bytes =
+        (has_bands ? data->size / LOG_CLOSED_DIVISOR : 0) + (stands_in ? data->size / LOG_KEPT_DIVISOR : 0);
     return min_u64(bytes, data->used + data->free);
 }
 

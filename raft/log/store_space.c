@@ -3,10 +3,10 @@
  * Each store keeps the space of one segment free, so that its own segments can still be compacted when it is full. */
 #include "raft/log/drop.h"
 #include "raft/log/log_priv.h"
+#include "raft/log/margin.h"
 
 #define SEGMENTS_MIN 64u /* A small disk gets smaller segments. */
 #define SLACK_BYTES  (UINT64_C(4) * PAGE_BYTES)
-#define KEPT_DIVISOR 10u /* see raft__data_kept_free() */
 
 static struct store_dir *first_dir(const struct log *log) { return log->stores.dirs; }
 static struct store_dir *end_dir(const struct log *log) { return log->stores.dirs + log->cfg.stores.n; }
@@ -166,7 +166,8 @@ static bool wants_stores(const struct log *log)
 /* The data directory is often on the root filesystem, so it stands in for stores only while it is half empty. */
 bool raft__data_has_room(const struct log *log)
 {
-    return !log_tight(log) && (!wants_stores(log) || 2 * raft__room_without_copies(log) > log->disk_bytes / 2);
+    return !log_tight(log) &&
+           (!wants_stores(log) || 2 * raft__room_without_copies(log) > log->disk_bytes / LOG_CLOSED_DIVISOR);
 }
 
 static bool lacks_store(const struct log *log)
@@ -189,7 +190,7 @@ uint64_t log_closed_to_moves(const struct log *log)
 uint64_t raft__data_kept_free(const struct log *log)
 {
     bool stands_in = lacks_store(log) && raft__stores_free_bytes(log) < log->cfg.segment_bytes;
-    return stands_in ? log->disk_bytes / KEPT_DIVISOR : 0;
+    return stands_in ? log->disk_bytes / LOG_KEPT_DIVISOR : 0;
 }
 
 /* A follower gets entries even if it reports no room. The log may then grow by its reserve, as on a full disk. The
