@@ -132,21 +132,23 @@ def data_rows(args: argparse.Namespace, root: Path, settings: Settings) -> Rows:
     return rows
 
 
-def start_costs(layout: str, root: Path, settings: Settings) -> tuple[float, float, float]:
+def start_costs(system: str, layout: str, root: Path, settings: Settings) -> tuple[float, float, float]:
     """One of five members starts by itself, because the others could not supply its synthetic data."""
     print(f"inflating a member with {layout}", file=sys.stderr)
-    member = Lone(root / "member", settings, HOSTS)
+    member = Lone(root / "member", settings, HOSTS, system)
     with member.running():
         member.inflate(STORED_TB * settings.scale, layout)
         seconds = min(member.restart() for _ in range(3))
         return proc_number(member.nodes[1], "status", "RssAnon") / 1024, seconds, member.cpu()
 
 
-def start_rows(root: Path, settings: Settings) -> Rows:
+def start_rows(root: Path, settings: Settings, with_baseline: bool) -> Rows:
     titles = (f"Memory of a node at {STORED_TB * settings.scale:g} TB, MiB", "Its start, CPU s",
               "Its start and background checks, CPU s")
-    costs = zip(titles, start_costs("copies", root, settings), start_costs("columns", root, settings), strict=True)
-    return [[f"{title}: copies; parity", f"{number(copies)}; {number(columns)} ({columns / copies:.2f}x)"]
+    costs = zip(titles, start_costs("old" if with_baseline else "default", "copies", root, settings),
+                start_costs("default", "columns", root, settings), strict=True)
+    reference = "the baseline's copies" if with_baseline else "copies"
+    return [[f"{title}: {reference}; parity", f"{number(copies)}; {number(columns)} ({columns / copies:.2f}x)"]
             for title, copies, columns in costs]
 
 
@@ -154,4 +156,4 @@ def measure(args: argparse.Namespace, root: Path, settings: Settings) -> Iterato
     if "data" in args.rows:
         yield markdown([[f"Links of {args.rate}/s", "Result"], *data_rows(args, root, settings)])
     if "start" in args.rows:
-        yield markdown([["Synthetic metadata", "Result"], *start_rows(root, settings)])
+        yield markdown([["Synthetic metadata", "Result"], *start_rows(root, settings, bool(args.baseline))])

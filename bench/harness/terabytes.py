@@ -35,8 +35,8 @@ def with_nodes(settings: Settings, count: int) -> Settings:
 class Lone(Observed):
     """One node, whose peers stop when it is inflated. It must not scrub, because the inflated data does not exist."""
 
-    def __init__(self, root: Path, settings: Settings, members: int = 1) -> None:
-        super().__init__("default", root, with_nodes(settings, members))
+    def __init__(self, root: Path, settings: Settings, members: int = 1, name: str = "default") -> None:
+        super().__init__(name, root, with_nodes(settings, members))
         self.data = root / "n1"
         self.use_options("--checkpoint", "1000", "--eager")
 
@@ -71,7 +71,7 @@ class Lone(Observed):
         for node in list(self.nodes):
             self.kill_node(node)
         shutil.copytree(self.data, self.root / "copy")
-        run(self.build / "bench/inflate", self.root / "copy", self.data, max(1, int(size * TB / MIB)), *layout)
+        run(self.settings.build / "bench/inflate", self.root / "copy", self.data, max(1, int(size * TB / MIB)), *layout)
 
     def restart(self, *options: str) -> float:
         """Returns the processor time until the node listens."""
