@@ -415,7 +415,7 @@ static struct excess apply(struct forecast_input *in, const struct census *befor
     const uint64_t total = census_total(before);
     plan_set wiped = change->disk.loses_data ? budget_find(old, change->disk.member) : 0;
     change_members(in, change);
-    const bool ages = change->ages || codes_all(old, b);
+    const bool ages = (change->ages && can_code(b)) || codes_all(old, b);
     *load = load_after(before, old->reachable & ~wiped, b, ages);
     bool recodes = change->ages || changes_code(before, load->columns);
     bool moves_data =
@@ -459,6 +459,7 @@ static void describe_code(const struct census *c, unsigned columns, struct forec
     const struct budget *b = &c->budget;
     f->columns = columns;
     f->coded_bytes = census_coded(c);
+    f->coding_awaits = budget_columns(b) && !can_code(b) ? first_id(b, b->eligible & b->out) : 0;
     f->limit_bytes = limit_of(*b, columns);
     census_for_each(part, c)
     {

@@ -63,6 +63,7 @@ struct forecast {
     uint64_t bytes_by_copies[RAFT_PEERS_MAX + 1];
     uint64_t size_bytes, avail_bytes; /* see budget_df() */
     uint64_t coded_bytes;
+    uint64_t coding_awaits;    /* a member that is out, and without which no further data is coded, or 0 */
     uint64_t stored_bytes;     /* on all disks together */
     uint64_t limit_bytes;      /* the most data that fits, if all of it is old */
     uint64_t excess_bytes;     /* data that does not fit in `copies` copies, so that the change cannot finish */

@@ -55,7 +55,10 @@ void preview_print(const struct admin *j, const struct forecast_change *change)
     printf("%-17s %9u %9u\n", "copies", before.copies, after.copies);
     printf("%-17s %9u %9u\n", "voters", before.voters, after.voters);
     printf("%-17s %9u %9u\n", "failures survived", before.survives, after.survives);
-    if ((change && change->ages) || after.coded_bytes > before.coded_bytes)
+    if (after.coding_awaits)
+        printf("No further data is coded until node %" PRIu64 " has returned, or has been replaced or removed.\n",
+               after.coding_awaits);
+    else if ((change && change->ages) || after.coded_bytes > before.coded_bytes)
         puts("These figures apply once all present data is old enough and has been coded.");
     fflush(stdout);
 }

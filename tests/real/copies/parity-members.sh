@@ -37,6 +37,7 @@ run_node 2 --store "$D/store2.1"
 
 say "a dead machine is replaced without a spare"
 advises repair-stuck "Each column needs a machine of its own"
+expect 0 "No further data is coded until node 1 " parity on --dry-run
 start_spare 6 $machine
 q member replace -C "$C" 1 "6=$(addr 6)"
 coded 3 2

@@ -147,6 +147,22 @@ static void foresees_the_gain(void **state)
     assert_int_equal(gib(f.avail_bytes), 108); /* twelve thirteenths of 350 GiB in three copies */
 }
 
+static void foresees_no_gain_while_a_column_lacks_its_member(void **state)
+{
+    const struct forecast_change on = {.settings = &in.settings, .ages = true};
+    begin(0, "000--", 90 * GIB);
+    stop(E);
+    in.members[4].out = true;
+    const struct forecast f = after(on);
+    assert_int_equal(gib(f.stored_bytes), 270);
+    assert_int_equal(f.bytes_by_copies[3], 90 * GIB);
+    assert_int_equal(f.coding_awaits, 5);
+
+    in.settings.parity.columns = 2;
+    assert_int_equal(gib(after(on).stored_bytes), 180);
+    assert_int_equal(after(on).coding_awaits, 0);
+}
+
 static struct forecast with_copies(uint32_t copies)
 {
     struct kv_copies settings = in.settings;
@@ -268,6 +284,7 @@ int main(void)
         cmocka_unit_test(a_new_code_counts_only_once_it_has_settled),
         cmocka_unit_test(the_last_k_columns_are_last_copies),
         cmocka_unit_test(foresees_the_gain),
+        cmocka_unit_test(foresees_no_gain_while_a_column_lacks_its_member),
         cmocka_unit_test(foresees_the_coding_that_follows_a_change),
         cmocka_unit_test(more_copies_may_fit_only_as_columns),
         cmocka_unit_test(data_that_cannot_be_coded_may_fit_as_copies),
