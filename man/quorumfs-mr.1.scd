@@ -315,7 +315,7 @@ each. It does not if its parts could change, as with *--reducers 0*, another com
 
 With several workers, the largest map tasks start first, preferably on a host that keeps their input. An idle worker takes
 the tasks of other hosts once those have finished none for two seconds, and after six at the latest. If at least half of the
-workers are idle for more than three seconds and a tenth of a phase, the job's last line names the cause and the option that helps.
+workers lack tasks for more than three seconds and a tenth of a phase, the job's last line names the cause and the option that helps.
 
 ## Growing files
 

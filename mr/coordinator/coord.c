@@ -387,7 +387,8 @@ void mr__coord_step(struct coord *c, struct sched_event e)
     size_t n = sched_step(c->sched, &e, now(c));
     const struct sched_effect *v = sched_effects(c->sched);
     struct sched_facts f = sched_facts(c->sched);
-    sched_idle_observe(&c->run->idle, f.maps_done < c->run->plan.splits_n ? SCHED_MAP : SCHED_REDUCE, &f, now(c));
+    sched_idle_observe(&c->run->idle, f.maps_done < c->run->plan.splits_n ? SCHED_MAP : SCHED_REDUCE, c->sched,
+                       now(c));
     for (size_t i = 0; i < n; i++) carry_out(c, &v[i]);
     if (c->state == WORKING && mr__run_skips_too_many(c->run)) mr__coord_leave(c, MR_EXIT_FAILED);
     if (c->state != WORKING) return;

@@ -5,19 +5,21 @@
 
 #define NOTABLE_NS (3 * NS_PER_S)
 
-void sched_idle_observe(struct sched_idle *idle, enum sched_phase phase, const struct sched_facts *facts, uint64_t now)
+void sched_idle_observe(struct sched_idle *idle, enum sched_phase phase, const struct sched *s, uint64_t now)
 {
-    check(facts->busy <= facts->workers && now >= idle->since);
+    const struct sched_facts facts = sched_facts(s);
+    check(facts.busy <= facts.workers && now >= idle->since);
     struct sched_idle_phase *p = &idle->phases[idle->phase];
     uint64_t ns = idle->busy ? now - idle->since : 0;
     p->ns += ns;
     p->worker_ns += (double)ns * idle->workers;
     p->unused_ns += (double)ns * (idle->workers - idle->busy);
-    if (2 * idle->busy <= idle->workers) p->mostly_idle_ns += ns;
+    if (2 * (idle->busy + idle->deferred) <= idle->workers) p->mostly_idle_ns += ns;
     if (idle->workers > p->workers) p->workers = idle->workers;
     idle->phase = phase;
-    idle->workers = facts->workers;
-    idle->busy = facts->busy;
+    idle->workers = facts.workers;
+    idle->busy = facts.busy;
+    idle->deferred = sched_deferred(s);
     idle->since = now;
 }
 

@@ -17,7 +17,7 @@ struct sched_timing {
 /* Only time in which some task runs is counted. */
 struct sched_idle_phase {
     uint64_t ns;
-    uint64_t mostly_idle_ns;     /* At least half of the workers had no task. */
+    uint64_t mostly_idle_ns;     /* At least half of the workers had no task, and had deferred none. */
     double worker_ns, unused_ns; /* summed over the workers */
     uint32_t workers;            /* the most at one time */
     struct sched_timing last;    /* of the task that finished last */
@@ -29,13 +29,13 @@ struct sched_idle_phase {
 struct sched_idle {
     struct sched_idle_phase phases[2];
     enum sched_phase phase;
-    uint32_t workers, busy;
+    uint32_t workers, busy, deferred;
     uint64_t since;
     bool has_several_hosts;
 };
 
 /* Call it after each step of the scheduler. */
-void sched_idle_observe(struct sched_idle *idle, enum sched_phase phase, const struct sched_facts *facts, uint64_t now);
+void sched_idle_observe(struct sched_idle *idle, enum sched_phase phase, const struct sched *s, uint64_t now);
 
 /* Call the first when an attempt finishes its task, and the second for one that was cancelled then. */
 void sched_idle_finished(struct sched_idle *idle, const struct sched_effect *e, uint64_t bytes, const char *host);

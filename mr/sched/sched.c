@@ -57,6 +57,7 @@ struct worker {
     bool joined;       /* it takes tasks */
     struct task *task; /* what it does; NULL: it is free */
     sched_sites site;
+    bool defers;          /* It last found only a task of another site, and left it to that site. */
     uint64_t waits_until; /* at least, for the tasks of other sites; 0: it has not yet wanted one */
     struct sched_reader reader;
     uint64_t map_ns, map_weight; /* of its map attempts that won or were overtaken */
@@ -267,6 +268,16 @@ struct sched_facts sched_facts(const struct sched *s)
     f.reduces_done = s->done[SCHED_REDUCE];
     f.awaited = s->awaited;
     return f;
+}
+
+uint32_t sched_deferred(const struct sched *s)
+{
+    uint32_t deferring = 0, queued = s->config.maps - s->done[SCHED_MAP];
+    for (const struct worker *w = s->workers; w < s->workers + s->workers_n; w++) {
+        deferring += !w->task && w->defers;
+        queued -= w->task && queued;
+    }
+    return (uint32_t)min_u64(deferring, queued);
 }
 
 struct sched_task_facts sched_task(const struct sched *s, enum sched_phase phase, uint32_t task)
@@ -827,8 +838,8 @@ static struct task *pick(struct sched *s, enum sched_phase p, struct worker *w)
     if (own && own->next < own->end && may_pick(&picking, own->next)) return &s->tasks[p][own->next];
     struct sched_taker taker = {w->site, s->restraint->site_workers, w->site && s->restraint->missing_machines, may_pick, &picking};
     struct sched_choice choice = mr__queue_choose(s->idle[p], &taker);
-    if (choice.task == SCHED_NO_TASK) return NULL;
-    return choice.is_remote && waits_for_sites(s, w) ? NULL : &s->tasks[p][choice.task];
+    w->defers = choice.is_remote && waits_for_sites(s, w);
+    return choice.task == SCHED_NO_TASK || w->defers ? NULL : &s->tasks[p][choice.task];
 }
 
 static uint32_t running_on(const struct sched *s, uint32_t machine)

@@ -129,6 +129,8 @@ struct sched_facts {
     bool over;
 };
 struct sched_facts sched_facts(const struct sched *s);
+/* Returns the number of map tasks that free workers leave to other sites for now. */
+uint32_t sched_deferred(const struct sched *s);
 
 struct sched_task_facts {
     const char *state;                             /* "idle", "running", "done", "awaited" */

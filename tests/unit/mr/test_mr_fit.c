@@ -144,7 +144,7 @@ static struct sched_idle_phase simulate(const uint64_t *durations, uint32_t n)
     uint64_t due[WORKERS] = {0};
     sched_largest_first(s, durations);
     for (uint32_t w = 0; w < WORKERS; w++) next[w] = (struct sched_event){.kind = SCHED_JOINED, .worker = w};
-    for (struct sched_facts facts = {0}; !facts.over;) {
+    while (!sched_facts(s).over) {
         uint32_t w = 0;
         for (uint32_t other = 1; other < WORKERS; other++) w = due[other] < due[w] ? other : w;
         uint64_t now = due[w];
@@ -155,8 +155,7 @@ static struct sched_idle_phase simulate(const uint64_t *durations, uint32_t n)
             next[e->worker] = (struct sched_event){.kind = SCHED_DONE, .worker = e->worker, .task = e->task};
             due[e->worker] = now + durations[e->task];
         }
-        facts = sched_facts(s);
-        sched_idle_observe(&idle, SCHED_MAP, &facts, now);
+        sched_idle_observe(&idle, SCHED_MAP, s, now);
     }
     sched_free(s);
     return idle.phases[SCHED_MAP];

@@ -26,6 +26,7 @@ struct model {
     uint64_t now, due[WORKERS_MAX], work_ns;
     struct sched_event next[WORKERS_MAX];
     uint32_t position[WORKERS_MAX], tasks_of[WORKERS_MAX], order[TASKS_MAX], started, remote;
+    struct sched_idle idle;
 };
 
 static struct model model_of(uint32_t workers, uint32_t maps, uint64_t task_ns)
@@ -75,6 +76,7 @@ static void run(struct model *m)
         for (size_t i = 0, n = sched_step(m->sched, &event, m->now); i < n; i++)
             if (sched_effects(m->sched)[i].kind == SCHED_ASSIGN) start(m, &sched_effects(m->sched)[i]);
         if (m->prolongs && event.kind == SCHED_DONE) sched_prolong_wait(m->sched);
+        sched_idle_observe(&m->idle, SCHED_MAP, m->sched, m->now);
     }
     sched_free(m->sched);
 }
@@ -134,6 +136,25 @@ static void two_of_four_sites_keep_their_tasks_of_a_second(void **state)
     place(&m, 0, 8, 0x3);
     run(&m);
     assert_int_equal(m.remote, 0);
+}
+
+/* The summary would blame the last task, and advise smaller ones. */
+static void waiting_for_other_sites_is_not_a_lack_of_tasks(void **state)
+{
+    struct model enough = model_of(4, 16, 1100 * MS);
+    enough.prolongs = true;
+    place(&enough, 0, 16, 0x5);
+    run(&enough);
+    assert_int_equal(enough.remote, 2);
+    assert_true(sched_idle_share(&enough.idle.phases[SCHED_MAP]) > 0.4);
+    assert_false(sched_idle_is_notable(&enough.idle.phases[SCHED_MAP]));
+
+    struct model few = model_of(8, 3, 1500 * MS);
+    few.prolongs = true;
+    place(&few, 0, 3, 0x1);
+    run(&few);
+    assert_int_equal(few.remote, 0);
+    assert_true(sched_idle_is_notable(&few.idle.phases[SCHED_MAP]));
 }
 
 static void nobody_waits_for_a_site_without_workers(void **state)
@@ -320,6 +341,7 @@ int main(void)
         cmocka_unit_test(an_idle_worker_waits_once_and_then_takes_remote_tasks),
         cmocka_unit_test(fast_tasks_prolong_the_wait_but_not_for_ever),
         cmocka_unit_test(two_of_four_sites_keep_their_tasks_of_a_second),
+        cmocka_unit_test(waiting_for_other_sites_is_not_a_lack_of_tasks),
         cmocka_unit_test(nobody_waits_for_a_site_without_workers),
         cmocka_unit_test(tasks_without_sites_keep_their_order),
         cmocka_unit_test(a_much_larger_task_does_not_start_last),
