@@ -26,7 +26,8 @@ for name in a b c; do
 done
 [ "$(for file in m1/large/*; do where "$file"; done | sort | xargs)" = "1 2 3" ] || die "the files are not spread"
 q snapshot create -C "$C" past >/dev/null
-head -c 4M /dev/urandom >m1/later # Members drop only what has left their log.
+# Members drop only what has left their log.
+dd if=/dev/urandom of=m1/later bs=1M count=4 iflag=fullblock status=none
 until_ok 30 is_placed m1/later
 
 # Every worker has its host's network, mount and name. A task ends when those of the same round have all started, so no
@@ -47,9 +48,10 @@ for host in \$HOSTS; do
 done
 END
 traffic() { echo $(($(sent 1) + $(sent 2) + $(sent 3))); }
-# The members may still be moving bands.
+# The leader defragments a file up to ten seconds after its last write. The members may also be moving bands or measuring links.
 is_quiet() {
     local before
+    [ "$(field "$(leader)" defrag_pending)" = 0 ] || { sleep 1; return 1; }
     before=$(traffic)
     sleep 4
     (($(traffic) - before < 500000))
