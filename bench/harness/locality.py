@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from .copies import Placed
-from .hosts import MIB, Trial, make_text
+from .hosts import MIB, Trial, await_survey, make_text
 from .network import Network
 from .report import markdown, number
 from .system import Failure, Settings, run
@@ -56,6 +56,7 @@ class ShortLog(Placed):
 
 
 def store_input(system: ShortLog, trial: Trial) -> None:
+    await_survey(trial.point(1))
     system.copies(2)
     (trial.point(1) / "text").mkdir()
     for host in trial.hosts:
