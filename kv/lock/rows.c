@@ -6,7 +6,7 @@
 _Static_assert(CHUNK_RECORDS <= OMAP_VALUE_MAX / LOCK_RECORD_BYTES, "a chunk fits in one row");
 
 struct row_key {
-    uint8_t bytes[1 + 5 * ORDERED_MAX];
+    uint8_t bytes[1 + 2 * ORDERED_MAX];
 };
 
 static struct slice key_of(struct row_key *key, enum lock_row kind, uint64_t first, uint64_t second)
@@ -42,32 +42,6 @@ bool kv__lock_next_file(const struct omap *map, enum lock_row kind, uint64_t ses
     return ++*ino != 0 && seek(map, kind, &found, ino) && found == session;
 }
 
-static struct slice extend_key(struct row_key *key, struct slice start, uint64_t number)
-{
-    return slice_of(key->bytes, start.n + store_ordered(key->bytes + start.n, number));
-}
-
-static struct slice namesakes_prefix(struct row_key *key, uint64_t path_hash)
-{
-    return extend_key(key, key_of(key, LOCK_ROW_WANTED, 0, 0), path_hash);
-}
-
-static struct slice namesake_key(struct row_key *key, const struct lock_namesake *row)
-{
-    return extend_key(key, extend_key(key, namesakes_prefix(key, row->path_hash), row->session), row->ino);
-}
-
-bool kv__lock_seek_namesake(const struct omap *map, struct lock_namesake *at)
-{
-    struct row_key key;
-    struct omap_iter it;
-    if (!omap_seek(&it, map, namesake_key(&key, at))) return false;
-    const struct slice found = omap_iter_key(&it), prefix = namesakes_prefix(&key, at->path_hash);
-    if (found.n <= prefix.n || !slice_eq(slice_of(found.p, prefix.n), prefix)) return false;
-    size_t n = prefix.n + load_ordered(slice_sub(found, prefix.n, found.n - prefix.n), &at->session);
-    return n > prefix.n && load_ordered(slice_sub(found, n, found.n - n), &at->ino) > 0;
-}
-
 void kv__lock_load(const struct omap *map, uint64_t ino, struct lock_table *table)
 {
     struct row_key key;
@@ -77,28 +51,23 @@ void kv__lock_load(const struct omap *map, uint64_t ino, struct lock_table *tabl
         kv__lock_table_decode(value, table);
 }
 
-static void set_index(struct omap *map, struct slice key, bool present)
+static void set_index(struct omap *map, enum lock_row kind, uint64_t session, uint64_t ino, bool present)
 {
+    struct row_key key;
     if (present)
-        omap_put(map, key, (struct slice){0});
+        omap_put(map, key_of(&key, kind, session, ino), (struct slice){0});
     else
-        omap_del(map, key);
+        omap_del(map, key_of(&key, kind, session, ino));
 }
 
 static void set_indexes(struct omap *map, uint64_t ino, const struct lock_table *table, bool present)
 {
-    struct row_key key;
-    if (kv__lock_delegate_of(table) && table->v[0].owner) {
-        const struct kv_lock *lock = &table->v[0];
-        const struct lock_namesake row = {lock->owner, lock->state == KV_LOCK_RECALLED ? 0 : lock->session, ino};
-        set_index(map, namesake_key(&key, &row), present);
-    }
     for (size_t i = 0; i < table->n; i++) {
         const struct kv_lock *lock = &table->v[i];
         if (i == 0 || lock->session != table->v[i - 1].session)
-            set_index(map, key_of(&key, LOCK_ROW_FILE, lock->session, ino), present);
-        if (kv__lock_is_notice(lock)) set_index(map, key_of(&key, LOCK_ROW_NOTICE, lock->session, ino), present);
-        if (kv__lock_waits(lock)) set_index(map, key_of(&key, LOCK_ROW_WAITING, lock->session, ino), present);
+            set_index(map, LOCK_ROW_FILE, lock->session, ino, present);
+        if (kv__lock_is_notice(lock)) set_index(map, LOCK_ROW_NOTICE, lock->session, ino, present);
+        if (kv__lock_waits(lock)) set_index(map, LOCK_ROW_WAITING, lock->session, ino, present);
     }
 }
 

@@ -4,21 +4,13 @@
 
 #include "kv/lock/table.h"
 
-/* kv/store/locks/dormant.h uses LOCK_ROW_WANTED with the first number 0, and so does struct lock_namesake. */
+/* kv/store/locks/dormant.c and namesakes.c use LOCK_ROW_WANTED with the first number 0. */
 enum lock_row {
     LOCK_ROW_TABLE = ROW_LOCK_TABLE,     /* ino, chunk: the records of the file */
     LOCK_ROW_FILE = ROW_LOCK_FILE,       /* session, ino: the session has a record in that table */
     LOCK_ROW_WANTED = ROW_LOCK_WANTED,   /* session, 0: the cluster time at which the session last blocked a request */
     LOCK_ROW_NOTICE = ROW_LOCK_NOTICE,   /* session, ino: the session has a GRANTED or RECALLED record there */
     LOCK_ROW_WAITING = ROW_LOCK_WAITING, /* session, ino: the session has a waiter there */
-};
-
-/* The index of delegations by path (kv/store/locks/namesakes.h). Its keys are LOCK_ROW_WANTED, 0, 0 and these fields.
- */
-struct lock_namesake {
-    uint64_t path_hash;
-    uint64_t session; /* 0 if the delegation is recalled */
-    uint64_t ino;
 };
 
 static inline bool kv__lock_is_notice(const struct kv_lock *lock)
@@ -34,8 +26,6 @@ void kv__lock_save(struct omap *map, uint64_t ino, const struct lock_table *tabl
 bool kv__lock_next_id(const struct omap *map, enum lock_row kind, uint64_t *id);
 /* Advances *ino to the session's next file in this index. Returns false at the end. */
 bool kv__lock_next_file(const struct omap *map, enum lock_row kind, uint64_t session, uint64_t *ino);
-/* Moves *at to the first row at or after it that has the same hash. Returns false if there is none. */
-bool kv__lock_seek_namesake(const struct omap *map, struct lock_namesake *at);
 /* The time 0 stands for an absent row. */
 uint64_t kv__lock_wanted_at(const struct omap *map, uint64_t session);
 void kv__lock_set_wanted(struct omap *map, uint64_t session, uint64_t time);

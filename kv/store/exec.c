@@ -14,6 +14,7 @@
 #include "kv/store/leases/kept.h"
 #include "kv/store/leases/lease_conflict.h"
 #include "kv/store/locks/locks.h"
+#include "kv/store/locks/namesakes.h"
 #include "kv/store/snapshots/named.h"
 #include "kv/store/txn.h"
 #include "kv/store/identities/revoked.h"
@@ -271,6 +272,7 @@ static bool exec_watched(struct kv__store *st, const struct kv_op *op, uint64_t 
     struct buf marked = kv__kept_before(st, op);
     bool decided = kv__exec_unwatched(st, op, index, entry, r);
     kv__kept_after(st, &marked);
+    if (decided && r->status >= 0) kv__namesakes_after(st, op, r);
     if (decided && r->status >= 0) kv__changes_after(st, op, r, &before);
     kv__feed_after(st, op, decided && r->status >= 0 ? r : NULL, &entries);
     buf_free(&before.keys);

@@ -204,5 +204,10 @@ bool rig_has_lock_rows(const struct rig *rig)
         uint64_t id = 0;
         if (kv__lock_next_id(kv_server_map(rig->cluster->servers[leader].kv), kinds[i], &id)) return true;
     }
-    return false;
+    uint8_t paths[1 + 2 * ORDERED_MAX] = {LOCK_ROW_WANTED}; /* kv/store/locks/namesakes.c */
+    size_t n = 1 + store_ordered(paths + 1, 0);
+    n += store_ordered(paths + n, 0);
+    struct omap_iter it;
+    if (!omap_seek(&it, kv_server_map(rig->cluster->servers[leader].kv), slice_of(paths, n))) return false;
+    return omap_iter_key(&it).n > n && memcmp(omap_iter_key(&it).p, paths, n) == 0;
 }

@@ -2,7 +2,9 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 
 #include <cmocka.h>
 
@@ -201,6 +203,82 @@ static void test_a_replaced_file_of_a_silent_mount_delays_a_lock_only_until_the_
     assert_true(rig_is_dormant(&rig, B));
     expect(0, C, 1, replace_lock_file(C), EXCLUSIVE);
     assert_false(rig_is_dormant(&rig, B));
+}
+
+static uint64_t create_entry(uint64_t parent, const char *name, uint32_t type)
+{
+    return execute(B, (struct kv_op){.code = KV_MKNOD, .ino = parent, .name = slice_str(name), .mode = type}).attr.ino;
+}
+
+static void rename_entry(const char *from, const char *to)
+{
+    execute(B, (struct kv_op){.code = KV_RENAME,
+                              .ino = FS_ROOT_INO,
+                              .name = slice_str(from),
+                              .ino2 = FS_ROOT_INO,
+                              .name2 = slice_str(to)});
+}
+
+static void link_entry(uint64_t ino, const char *name)
+{
+    execute(B, (struct kv_op){.code = KV_LINK, .ino = ino, .ino2 = FS_ROOT_INO, .name = slice_str(name)});
+}
+
+/* B locks a new file with this path, for which A must return a delegation. */
+static void expect_recall_for(const char *path)
+{
+    rig_cut_off(&rig, A, true);
+    const uint64_t ino = execute(B, (struct kv_op){.code = KV_REPLACE, .name = slice_str(path)}).attr.ino;
+    struct call *next = request(B, 1, ino, EXCLUSIVE);
+    assert_int_equal(status_within(next, 1000), RIG_PENDING);
+    rig_cut_off(&rig, A, false);
+    assert_int_equal(status_within(next, 3000), 0);
+    expect(0, B, 1, ino, UNLOCK);
+    sleep_ms(11000);
+    assert_int_equal(rig.mounts[A].sessions_lost, 0);
+    assert_false(rig_has_lock_rows(&rig));
+}
+
+static void test_a_lock_waits_for_a_file_that_has_passed_through_its_path(void **state)
+{
+    use_lock_file(A, create_entry(FS_ROOT_INO, "first", S_IFREG));
+    rename_entry("first", "second");
+    rename_entry("second", "third");
+    expect_recall_for("second");
+
+    use_lock_file(A, create_entry(create_entry(FS_ROOT_INO, "old", S_IFDIR), "lock", S_IFREG));
+    rename_entry("old", "new");
+    expect_recall_for("new/lock");
+
+    const uint64_t future = create_entry(FS_ROOT_INO, "latest", S_IFREG) + 1;
+    use_lock_file(A, future);
+    assert_int_equal(create_entry(FS_ROOT_INO, "future", S_IFREG), future);
+    expect_recall_for("future");
+}
+
+static void test_a_lock_waits_for_a_file_with_several_links(void **state)
+{
+    const uint64_t ino = create_entry(FS_ROOT_INO, "first", S_IFREG);
+    link_entry(ino, "second");
+    use_lock_file(A, ino);
+    expect_recall_for("second");
+    use_lock_file(A, ino);
+    link_entry(ino, "third");
+    expect_recall_for("third");
+}
+
+static void test_a_file_that_keeps_moving_is_recalled(void **state)
+{
+    const uint64_t ino = create_entry(FS_ROOT_INO, "0", S_IFREG);
+    for (unsigned i = 0; i < 64; i++) {
+        char from[8], to[8];
+        snprintf(from, sizeof from, "%u", i);
+        snprintf(to, sizeof to, "%u", i + 1);
+        use_lock_file(A, ino);
+        assert_int_equal(rig.mounts[A].changes, 1);
+        rename_entry(from, to);
+    }
+    assert_false(rig_has_lock_rows(&rig));
 }
 
 /* Both processes give their first request the same id. */
@@ -715,6 +793,20 @@ static void delegate_reading(unsigned mounts)
     assert_int_equal(rig_readers(&rig, 9) & mounts, mounts);
 }
 
+static void test_only_a_writer_waits_for_the_readers_of_a_replaced_file(void **state)
+{
+    while (replace_lock_file(C) < 9) continue;
+    delegate_reading(1 << A | 1 << B);
+    rig_cut_off(&rig, A, true);
+    const uint64_t ino = replace_lock_file(C);
+    expect(0, C, 1, ino, SHARED);
+    struct call *writer = request(C, 1, ino, EXCLUSIVE);
+    assert_int_equal(status_within(writer, 1000), RIG_PENDING);
+    rig_cut_off(&rig, A, false);
+    assert_int_equal(status_within(writer, 3000), 0);
+    assert_int_equal(rig_readers(&rig, 9), 0);
+}
+
 /* Runs a transaction like those of SQLite. */
 static void write_on(unsigned mount)
 {
@@ -1038,6 +1130,10 @@ int main(void)
         SCENARIO(test_locks_move_with_the_delegation),
         SCENARIO(test_a_lock_waits_for_the_delegations_of_replaced_files),
         SCENARIO(test_a_replaced_file_of_a_silent_mount_delays_a_lock_only_until_the_eviction),
+        SCENARIO(test_a_lock_waits_for_a_file_that_has_passed_through_its_path),
+        SCENARIO(test_a_lock_waits_for_a_file_with_several_links),
+        SCENARIO(test_a_file_that_keeps_moving_is_recalled),
+        SCENARIO(test_only_a_writer_waits_for_the_readers_of_a_replaced_file),
         SCENARIO(test_queries_cost_no_commit),
         SCENARIO(test_queries_evict_a_silent_holder),
         SCENARIO(test_alternating_mounts_stop_delegating),

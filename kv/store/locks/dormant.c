@@ -66,16 +66,15 @@ static bool obstructs_op(const struct kv_lock *record, const struct kv_op *op)
 
 static uint64_t dormant_namesake(const struct kv__store *st, const struct kv_op *op)
 {
-    struct lock_table table = {0};
-    struct buf inos = {0};
+    struct buf namesakes = {0};
     uint64_t found = 0;
-    kv__namesakes_find(st, op, &inos);
-    for (struct reader in = reader_of(buf_slice(&inos)); !found && reader_left(&in);) {
-        kv__lock_load(st->map, get_u64(&in), &table);
-        if (kv__is_dormant(st->map, kv__lock_delegate_of(&table))) found = kv__lock_delegate_of(&table);
+    kv__namesakes_find(st, op, &namesakes);
+    for (struct reader in = reader_of(buf_slice(&namesakes)); !found && reader_left(&in);) {
+        get_u64(&in);
+        const uint64_t session = get_u64(&in);
+        if (kv__is_dormant(st->map, session)) found = session;
     }
-    kv__lock_table_free(&table);
-    buf_free(&inos);
+    buf_free(&namesakes);
     return found;
 }
 

@@ -18,6 +18,7 @@ _Static_assert(2 * LOCK_READER_RECORDS_MAX <= DELEGATED_RECORDS_MAX, "so does a 
 void kv__locks_save(struct kv__store *st, uint64_t ino, const struct lock_table *table)
 {
     kv__lock_save(st->map, ino, table);
+    kv__namesakes_update(st->map, ino, table);
     for (size_t i = 0; i < table->n; i++) st->local.lock_notices |= kv__lock_is_notice(&table->v[i]);
 }
 
@@ -62,11 +63,11 @@ static bool can_delegate(const struct lock_table *table)
     return table->n <= DELEGATED_RECORDS_MAX;
 }
 
-static void delegate(struct lock_table *table, uint64_t session, uint64_t path_hash, struct lock_table *out)
+static void delegate(struct lock_table *table, uint64_t session, struct lock_table *out)
 {
     for (size_t i = 0; i < table->n; i++) kv__lock_append(out, &table->v[i]);
     table->n = 0;
-    kv__lock_append(table, &(struct kv_lock){.session = session, .owner = path_hash, .state = KV_LOCK_DELEGATED});
+    kv__lock_append(table, &(struct kv_lock){.session = session, .state = KV_LOCK_DELEGATED});
 }
 
 /* ---- operations on one file ---- */
@@ -110,17 +111,18 @@ static bool recall_readers(struct kv__store *st, const struct kv_lock *lock, str
 static bool recall_namesakes(struct kv__store *st, const struct kv_op *op, struct change *c)
 {
     struct lock_table table = {0};
-    struct buf inos = {0};
-    kv__namesakes_find(st, op, &inos);
-    for (struct reader in = reader_of(buf_slice(&inos)); reader_left(&in);) {
-        const uint64_t ino = get_u64(&in);
+    struct buf found = {0};
+    kv__namesakes_find(st, op, &found);
+    for (struct reader in = reader_of(buf_slice(&found)); reader_left(&in);) {
+        const uint64_t ino = get_u64(&in), session = get_u64(&in);
         kv__lock_load(st->map, ino, &table);
-        check(ino != op->ino && kv__lock_delegate_of(&table));
-        c->result = recall(st, &table.v[0]);
+        check(kv__lock_delegate_of(&table) == session || kv__readers_include(&table, session));
+        for (size_t i = 0; i < table.n; i++)
+            if (table.v[i].session == session) c->result = recall(st, &table.v[i]);
         kv__locks_save(st, ino, &table);
     }
     kv__lock_table_free(&table);
-    buf_free(&inos);
+    buf_free(&found);
     return c->result.outcome == LOCK_RECALLING;
 }
 
@@ -150,11 +152,13 @@ static int execute_request(struct kv__store *st, const struct kv_op *op, struct 
         kv__lock_set_wanted(st->map, c->result.conflict.session, st->cluster);
     kv__lock_take_grants(&c->table, session, &c->out);
     c->result.shared = has_other_sessions(&c->table, session);
-    c->result.delegated = op->flags & LOCK_DELEGATE && !c->result.shared && can_delegate(&c->table);
+    c->result.delegated =
+        op->flags & LOCK_DELEGATE && !c->result.shared && can_delegate(&c->table) && !kv__namesakes_exist(st, op->ino);
     if (c->result.delegated)
-        delegate(&c->table, session, kv__lock_path_hash(st, op->ino), &c->out);
+        delegate(&c->table, session, &c->out);
     else if (op->flags & LOCK_DELEGATE_READS)
         c->result.delegated = kv__readers_delegate(&c->table, session, &scope, &c->out);
+    if (c->result.delegated) kv__namesakes_record(st, op->ino, session);
     return 0;
 }
 
