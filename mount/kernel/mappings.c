@@ -9,6 +9,7 @@
 #define ORIGINALS_SHARE     8U /* of the cache */
 #define ORIGINALS_BYTES_MIN ((uint64_t)4 * MIB)
 #define GUARDS_PER_REVIEW   16U
+#define LOCKER_MEMORY_NS    NS_PER_S /* After that, its id may belong to another thread. */
 
 /* ---- the table ---- */
 
@@ -130,10 +131,11 @@ static void add_opener(struct mount *m, struct mapping *f, struct file_opener op
 
 /* Whether the thread's process may map the file. Callers outside the mount's PID namespace all count as one process.
  * The NFS server uses pages, but maps none. */
-static bool is_used_by(struct mappings *all, struct mapping *f, pid_t thread)
+static bool is_used_by(struct mount *m, struct mapping *f, pid_t thread)
 {
-    struct file_locker *locker = &all->lockers[(unsigned)thread % MAPPING_LOCKERS];
-    if (locker->thread != thread) *locker = users__locker(thread);
+    struct file_locker *locker = &m->locks.mappings->lockers[(unsigned)thread % MAPPING_LOCKERS];
+    const uint64_t now = clock_now(m->clock);
+    if (locker->thread != thread || now > locker->seen_at + LOCKER_MEMORY_NS) *locker = users__locker(thread, now);
     if (locker->is_nfs_server) return false;
     for (size_t i = 0; i < f->opener_count; i++)
         if (users__share_mappings(&f->openers[i], locker)) return true;
@@ -174,7 +176,7 @@ static bool is_index(const struct mount *m, const struct handle *h)
 static void consider_guard(struct mount *m, struct mapping *f, uint64_t ino, pid_t thread)
 {
     if (f->is_index || mapping_is_guarded_by(f, ino) || mount__node_find(m, f->ino)->pages.elf) return;
-    if (is_used_by(m->locks.mappings, f, thread)) add_guard(m, f, ino);
+    if (is_used_by(m, f, thread)) add_guard(m, f, ino);
 }
 
 /* A process can take a lock before it loads the first page, which then already needs its original. */
@@ -261,17 +263,13 @@ void mount__mappings_note_request(struct mount *m, const struct handle *h, pid_t
     mount__mappings_note_locker(m, h, thread);
 }
 
-/* Nothing announces that another mount guards other bytes with another lock file, so that is assumed. The exception is
- * a large file that no other client has changed, whose pages would be dropped again and again. */
+/* Nothing announces that another mount guards other bytes with another lock file, so that is assumed. */
 bool mount__mapping_shares_writing(const struct mount *m, const struct mapping *f)
 {
-    const bool seems_private = f->is_large && !f->is_shared;
     if (kv_locks_share_writing(m->locks.client, f->ino)) return true;
-    for (struct reader in = reader_of(buf_slice(&f->guards)); reader_left(&in);) {
-        const uint64_t guard = get_u64(&in);
-        if (seems_private ? kv_locks_share_writing(m->locks.client, guard) : kv_locks_in_use(m->locks.client, guard))
+    for (struct reader in = reader_of(buf_slice(&f->guards)); reader_left(&in);)
+        if (kv_locks_in_use(m->locks.client, get_u64(&in)))
             return mount__node_has_writer(m, mount__node_find(m, f->ino), WRITER_ANY);
-    }
     return false;
 }
 
@@ -287,18 +285,9 @@ static bool may_be_dirty(const struct mount *m, const struct mapping *f)
     return (f->exposed || f->sweep) && mount__node_has_writer(m, mount__node_find(m, f->ino), WRITER_ANY);
 }
 
-void mount__mapping_note_version(struct mount *m, struct mapping *f, uint64_t version)
+void mount__mapping_note_refresh(struct mount *m, struct mapping *f)
 {
-    if (!f->slot) return;
-    protect(m, f);
-    if (f->is_shared || version <= record_of(m, f)->detail) return;
-    f->is_shared = true;
-    if (!f->is_large || !needs_originals(m, f) || !f->lacks_originals || !may_be_dirty(m, f)) return;
-    trace_warn(m->trace,
-               "mount: another client has changed inode %llu, whose mapping exceeds an eighth of cache=; if two lock "
-               "files guard one of its pages, check the data and use a single lock file",
-               (unsigned long long)f->ino);
-    mount__sweep(m, f, SWEEP_ALL);
+    if (f->slot) protect(m, f);
 }
 
 /* ---- files and pages ---- */
@@ -310,6 +299,12 @@ void mount__mappings_open(struct mount *m, struct handle *h, pid_t thread)
     struct mapping *f = get_for(m, h);
     add_user(m, f, thread);
     note_openers(m, f, h, thread);
+}
+
+bool mount__mappings_may_keep_pages(struct mount *m, const struct handle *h)
+{
+    struct mapping *f = mount__mapping_find(m, h->node->ino);
+    return !f || !mount__slot(&m->ledger, h->id)->writable || !needs_originals(m, f) || !f->lacks_originals;
 }
 
 void mount__mappings_close(struct mount *m, const struct handle *h)
@@ -334,9 +329,7 @@ static void limit_originals(struct mount *m)
         if (originals__bytes(&mapping_of(l)->originals) > originals__bytes(&largest->originals))
             largest = mapping_of(l);
     }
-    if (largest->sweep) return;
-    mount__sweep(m, largest, largest->is_large ? SWEEP_ALL : SWEEP_STALE | SWEEP_ALL);
-    largest->is_large = true;
+    if (!largest->sweep) mount__sweep(m, largest, SWEEP_ALL);
 }
 
 void mount__mappings_fill(struct request *r, struct slice data)
@@ -366,7 +359,6 @@ void mount__mappings_changed(struct mount *m, const struct fs_attr *attr)
     if (!f || !f->slot) return;
     protect(m, f);
     if (attr->version == record_of(m, f)->detail + 1) record_of(m, f)->detail++;
-    mount__mapping_note_version(m, f, attr->version);
 }
 
 /* ---- locks ---- */
@@ -482,12 +474,12 @@ bool mount__mappings_are_lost(const struct mount *m, uint64_t ino)
     return f && f->slot && record_of(m, f)->fenced;
 }
 
-static bool follows_exclusive_lock(const struct mount *m, const struct mapping *f)
+static bool follows_released_lock(const struct mount *m, const struct mapping *f)
 {
     if (f->crashed && kv_locks_are_reclaiming(m->locks.client)) return true;
     for (struct reader in = reader_of(buf_slice(&f->guards)); reader_left(&in);)
-        if (kv_locks_released(m->locks.client, get_u64(&in)) == KV_LOCK_EXCLUSIVE) return true;
-    return kv_locks_released(m->locks.client, f->ino) == KV_LOCK_EXCLUSIVE;
+        if (kv_locks_released(m->locks.client, get_u64(&in)) != KV_LOCK_NONE) return true;
+    return kv_locks_released(m->locks.client, f->ino) != KV_LOCK_NONE;
 }
 
 bool mount__mappings_lose_unwritten(struct mount *m)
@@ -496,7 +488,7 @@ bool mount__mappings_lose_unwritten(struct mount *m)
     list_for_each(l, &m->locks.mappings->files)
     {
         struct mapping *f = mapping_of(l);
-        if (f->is_index || !follows_exclusive_lock(m, f) || !may_be_dirty(m, f)) continue;
+        if (f->is_index || !follows_released_lock(m, f) || !may_be_dirty(m, f)) continue;
         f->lapsed = true;
         mount__sweep(m, f, SWEEP_ALL);
         if (!kept_bytes(m->kept, f->ino) && !mount__sweep_awaits_writes(m, f->ino, UINT64_MAX)) continue;
@@ -576,7 +568,6 @@ void mount__mappings_save(const struct mount *m, struct buf *out)
         put_u64(out, f->ino);
         put_u8(out, f->recording != ORIGINALS_OFF);
         put_u8(out, f->lacks_originals);
-        put_u8(out, f->is_shared);
         put_slice32(out, buf_slice(&f->guards));
         put_u8(out, users);
         for (unsigned i = 0; i < users; i++) put_u32(out, (uint32_t)f->users[i].thread);
@@ -594,7 +585,6 @@ void mount__mappings_load(struct mount *m, struct reader *in)
         struct mapping *f = get(m, ino);
         f->recording = get_u8(in) ? ORIGINALS_ON : ORIGINALS_OFF;
         f->lacks_originals = get_u8(in);
-        f->is_shared = get_u8(in);
         const struct slice guards = get_slice32(in);
         in->bad |= guards.n % sizeof ino != 0;
         if (!in->bad) put_bytes(&f->guards, guards);

@@ -38,8 +38,6 @@ struct mapping {
     struct mapping_user users[MAPPING_USERS]; /* the latest threads that have opened it or loaded pages */
     unsigned next_user;
     bool has_locks, is_index;
-    bool is_shared;   /* Another client has changed it. */
-    bool is_large;    /* Its originals have exceeded their limit. */
     uint64_t exposed; /* the bytes that have been loaded since the last drop began; at first, they are unknown */
     bool crashed;     /* Its pages are from before a crash. */
     bool lapsed;      /* Its dirty pages are from under a delegation that has been lost. */
@@ -95,6 +93,8 @@ void mount__mappings_free(struct mount *m);
 /* ---- files and pages ---- */
 
 void mount__mappings_open(struct mount *m, struct handle *h, pid_t thread);
+/* Returns false if the new handle must not store to the cached pages, because they lack the originals that are due. */
+bool mount__mappings_may_keep_pages(struct mount *m, const struct handle *h);
 /* Call it before the handle is freed. */
 void mount__mappings_close(struct mount *m, const struct handle *h);
 /* A READ or WRITE through r->fi.fh puts `data` into the kernel's pages of r->off and r->size. */
@@ -112,8 +112,8 @@ bool mount__mappings_accept_version(struct mount *m, struct mapping *f, uint64_t
 
 /* Whether another mount may hold an exclusive lock for other bytes of the file while this one does. */
 bool mount__mapping_shares_writing(const struct mount *m, const struct mapping *f);
-/* The file has this version now. If the pages are older, another client has changed it. */
-void mount__mapping_note_version(struct mount *m, struct mapping *f, uint64_t version);
+/* A sweep has brought the pages up to date. */
+void mount__mapping_note_refresh(struct mount *m, struct mapping *f);
 /* The thread asks for a lock or an unlock. */
 void mount__mappings_note_request(struct mount *m, const struct handle *h, pid_t thread, const struct kv_lock *lock);
 /* The thread may release locks by closing the handle. */

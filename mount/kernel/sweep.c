@@ -179,7 +179,6 @@ static bool take_step(struct sweep *s)
         if (n->check) return false;
         s->step = s->running.scopes & SWEEP_ALL ? STEP_BATCH : STEP_END;
         s->notifying = true;
-        mount__mapping_note_version(m, s->file, s->attr.version);
         mount__order_refresh(m, n, &s->attr, pages__plan_for_lock(&n->pages, &s->attr), s->mark, on_refreshed, s);
         break;
     case STEP_BATCH:
@@ -205,7 +204,7 @@ static bool take_step(struct sweep *s)
         kept_flush(m->kept, prepare_call(s, 0, 0));
         break;
     case STEP_END:
-        if (s->file) mount__mapping_note_version(m, s->file, n->pages.version);
+        if (s->file) mount__mapping_note_refresh(m, s->file);
         s->running.serial = 0;
         if (!s->file) s->queued.serial = 0;
         s->step = STEP_START;

@@ -8,9 +8,9 @@ struct file_opener users__opener(uint64_t handle, pid_t thread)
     return opener;
 }
 
-struct file_locker users__locker(pid_t thread)
+struct file_locker users__locker(pid_t thread, uint64_t now)
 {
-    struct file_locker locker = {.thread = thread, .lineage = {thread}};
+    struct file_locker locker = {.thread = thread, .lineage = {thread}, .seen_at = now};
     pid_t process = thread ? thread__program(thread, &locker.program) : 0;
     if (!process) return locker;
     thread__find_nfs_server(thread, &locker.is_nfs_server);

@@ -17,12 +17,12 @@ struct file_opener {
 struct file_locker {
     pid_t thread;
     pid_t lineage[LOCKER_GENERATIONS]; /* its process, and then the ancestors that run the same program */
-    uint64_t program;
+    uint64_t program, seen_at;
     bool is_nfs_server;
 };
 
 struct file_opener users__opener(uint64_t handle, pid_t thread);
-struct file_locker users__locker(pid_t thread);
+struct file_locker users__locker(pid_t thread, uint64_t now);
 /* Whether the locker is the opener, or seems to have inherited its mappings. */
 bool users__share_mappings(const struct file_opener *opener, const struct file_locker *locker);
 

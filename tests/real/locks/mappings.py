@@ -53,6 +53,12 @@ def count_under_locks(fd, rounds):
         lock(fd, "posix", UNLOCK, False, 0, 1)
 
 
+def take_shared_locks(fd, rounds):
+    for _ in range(rounds):
+        lock(fd, "posix", READ, True)
+        lock(fd, "posix", UNLOCK)
+
+
 def sync_under_locks(fd, pages, byte, delay):
     time.sleep(delay)
     for turn in range(10):
@@ -88,6 +94,17 @@ def continue_in_child(parent_stays):
             os.wait()
         os._exit(0)
     return os.getpid()
+
+
+def continue_in_child_with_id(pid):
+    """Returns False if the caller may not choose the id."""
+    clone3, wanted = 435, ctypes.c_int(pid)
+    arguments = (ctypes.c_uint64 * 10)(0, 0, 0, 0, signal.SIGCHLD, 0, 0, 0, ctypes.addressof(wanted), 1)
+    child = ctypes.PyDLL(None).syscall(clone3, arguments, ctypes.sizeof(arguments))
+    if child > 0:
+        os.wait()
+        os._exit(0)
+    return child == 0
 
 
 def rename_process():
@@ -268,6 +285,21 @@ class Mappings(unittest.TestCase):
             self.assertEqual(Path(SECOND, f"{self.name}-{run}").read_bytes()[56 * PAGE:][:40], b"xx.." * 10)
             kill_all()
 
+    def test_two_lock_files_share_a_page_that_was_cached_before_the_open(self):
+        paths = self.create()
+        mappers = [Process(self.create(f".lock{at}")[at]) for at in range(2)]
+        for mapper, path in zip(mappers, paths):
+            reader = Mapper(path, mmap.ACCESS_READ)
+            self.assertEqual(reader.call(load, 0, 1), b".")
+            reader.kill()
+            self.assertEqual(mapper.lock("flock", WRITE), "ok")
+            mapper.call(map_file, mapper.open(path), mmap.ACCESS_WRITE)
+        for at, mapper in enumerate(mappers):
+            mapper.call(store, at, b"x")
+        for mapper in mappers:
+            mapper.call(sync)
+        self.assertEqual(self.contents(3), b"xx.")
+
     def test_two_mapped_lock_files_share_a_page_of_a_locked_file(self):
         mappers = self.pair()
         for at, mapper in enumerate(mappers):
@@ -310,6 +342,17 @@ class Mappings(unittest.TestCase):
                     first.child.join()
                 first.call(rename_process)
                 self.count_under_lock_file(first, second)
+
+    def test_a_lock_file_works_in_a_child_with_the_id_of_an_earlier_locker(self):
+        first, second = self.pair()
+        earlier = Process(self.create("-other.lock")[0])
+        self.assertEqual(earlier.lock("flock", WRITE), "ok")
+        earlier.kill()
+        time.sleep(1.1)  # The kernel needs far longer to reuse an id by itself.
+        if not first.call(continue_in_child_with_id, earlier.pid):
+            self.skipTest("clone3 cannot choose a process id")
+        self.addCleanup(os.kill, earlier.pid, signal.SIGKILL)
+        self.count_under_lock_file(first, second)
 
     def test_a_lock_file_works_with_pages_from_before_a_crash(self):
         first, second = self.pair()
@@ -372,6 +415,59 @@ class Mappings(unittest.TestCase):
                 remove(f"{SECOND}/{path}")
                 second.call(count_under_locks, second.open(f"{SECOND}/{path}"), 1)
                 self.assertEqual(second.call(load, 0, 1)[0], ord(".") + 2)
+
+    def test_a_lock_file_passes_stores_on_under_every_path_that_it_had(self):
+        cases = {
+            "moved": (lambda top: os.rename(f"{top}/a/lock", f"{top}/a/new"), "a/new"),
+            "directory": (lambda top: os.rename(f"{top}/a", f"{top}/b"), "b/lock"),
+            "linked": (lambda top: os.link(f"{top}/a/lock", f"{top}/a/new"), "a/new"),
+            "first-link": (lambda top: None, "a/lock"),
+            "second-link": (lambda top: None, "a/twin"),
+        }
+        for name, (change, path) in cases.items():
+            with self.subTest(case=name):
+                first, second = self.pair("-" + name)
+                here, there = (f"{mount}/{self.name}-{name}.d" for mount in (FIRST, SECOND))
+                os.makedirs(here + "/a")
+                guard = first.open(here + "/a/lock")
+                if name.endswith("-link"):
+                    os.link(here + "/a/lock", here + "/a/twin")
+                first.call(count_under_locks, guard, 1)
+                change(here)
+                first.call(count_under_locks, guard, 1)
+                os.unlink(f"{there}/{path}")
+                second.call(count_under_locks, second.open(f"{there}/{path}"), 1)
+                self.assertEqual(second.call(load, 0, 1)[0], ord(".") + 3)
+
+    def store_under_read_delegation(self, first, second):
+        """The first mapper stores "old" under a shared lock that the cluster does not hear of."""
+        def is_delegated():
+            before = commits()
+            for mapper in first, second:
+                mapper.call(take_shared_locks, mapper.fd, 20)
+            return commits() - before < 5
+
+        for mapper in first, second:
+            mapper.take("posix", READ)
+        until(is_delegated)
+        first.take("posix", READ)
+        first.call(store, 0, b"old")
+        first.take("posix", UNLOCK)
+
+    def test_stores_under_a_read_delegation_pass_on(self):
+        for guard in "own", "kept", "removed":
+            with self.subTest(guard=guard):
+                first, second = self.pair("-" + guard)
+                paths = self.create(f"-{guard}.lock")
+                if guard != "own":
+                    first.fd, second.fd = first.open(paths[0]), second.open(paths[1])
+                self.store_under_read_delegation(first, second)
+                if guard == "removed":
+                    os.unlink(paths[1])
+                    second.fd = second.open(paths[1])
+                second.take("posix", WRITE, True)
+                self.assertEqual(second.call(load, 0, 3), b"old")
+                kill_all()
 
     def test_a_mapped_file_can_replace_the_locked_one(self):
         size = 128 * PAGE
@@ -478,29 +574,19 @@ class Mappings(unittest.TestCase):
         self.assertLess(synchronous_changes(first, "locked"), without_lock + 25)
         self.assertEqual(Path(SECOND, self.name, "locked49").read_bytes()[:4], b"a\0a\0")
 
-    def test_a_large_mapping_that_is_used_alone_keeps_its_pages(self):
-        size = 12 << 20
-        first = Mapper(self.create(size=size)[0])
-        first.fd = first.open(self.create(".lock")[0])
-        first.take("flock", WRITE)
-
-        def reads_of_a_pass():
-            before = stats()["operations"].get("read", {"count": 0})["count"]
-            for at in range(0, size, 1 << 16):
-                first.call(load, at, 1)
-            return stats()["operations"]["read"]["count"] - before
-
-        until(lambda: reads_of_a_pass() == 0)
-        second = Process(f"{SECOND}/{self.name}")
-        second.call(os.pwrite, second.fd, b"b", PAGE)
-        first.call(store, 0, b"a")
-        first.call(sync)
-        self.assertIn("exceeds an eighth of cache=", self.log())
-        until(lambda: first.call(load, PAGE, 1) == b"b")
-        first.call(store, 1, b"a")
-        second.call(os.pwrite, second.fd, b"b", 2)
-        first.call(sync)
-        self.assertEqual(self.contents(4), b"aab.")
+    def test_two_lock_files_share_a_page_of_a_mapping_that_exceeds_the_cache(self):
+        size = 24 << 20
+        mappers = [Mapper(path) for path in self.create(size=size)]
+        for at, mapper in enumerate(mappers):
+            mapper.fd = mapper.open(self.create(f".lock{at}")[at])
+            mapper.take("flock", WRITE)
+            for offset in range(0, size, 1 << 16):
+                mapper.call(load, offset, 1)
+        for at, mapper in enumerate(mappers):
+            mapper.call(store, at, b"x")
+        for mapper in reversed(mappers):
+            mapper.call(sync)
+        self.assertEqual(self.contents(3), b"xx.")
 
     def test_originals_beyond_their_limit_go_with_their_pages(self):
         size, step = 24 << 20, 1 << 20
@@ -627,3 +713,10 @@ class Mappings(unittest.TestCase):
         self.assertEqual(first.call(os.fsync, first.fd), "EIO")
         self.assertEqual(self.contents(3), b"new")
         self.assertEqual(len(listing()), 1)
+
+    def test_stores_under_a_read_delegation_never_arrive_late(self):
+        first, second = self.pair()
+        self.store_under_read_delegation(first, second)
+        self.evict_first(second)
+        self.assertEqual(first.call(os.fsync, first.fd), "EIO")
+        self.assertEqual(self.contents(3), b"new")

@@ -86,7 +86,10 @@ static void test_lock_file_protects_the_mapping(void **state)
 static void test_removing_a_lock_file_writes_pages_back(void **state)
 {
     ok(a.lock_fd = open(on(0, "removed"), O_RDWR | O_CREAT, 0600));
+    ok(b.lock_fd = open(on(1, "removed"), O_RDWR));
     lock(&a, F_WRLCK, WHOLE);
+    end_delegation(); /* The next lock would recall it. */
+    close(b.lock_fd);
     a.page[0] = 'a';
     ok(unlink(on(0, "removed")));
     ok(b.lock_fd = open(on(1, "removed"), O_RDWR | O_CREAT, 0600));
@@ -104,12 +107,16 @@ static void test_lock_file_protects_a_file_that_is_also_locked(void **state)
     pass_on(F_UNLCK);
 }
 
-static void test_two_lock_files_share_a_page(void **state)
+static void take_two_lock_files(void)
 {
     ok(a.lock_fd = open(on(0, "left"), O_RDWR | O_CREAT, 0600));
     ok(b.lock_fd = open(on(1, "right"), O_RDWR | O_CREAT, 0600));
     lock(&a, F_WRLCK, WHOLE);
     lock(&b, F_WRLCK, WHOLE);
+}
+
+static void share_page(void)
+{
     a.page[0] = 'a';
     b.page[1] = 'b';
     ok(msync((void *)a.page, PAGE, MS_SYNC));
@@ -117,6 +124,26 @@ static void test_two_lock_files_share_a_page(void **state)
     char contents[3];
     assert_int_equal(pread(b.fd, contents, sizeof contents, 0), sizeof contents);
     assert_memory_equal(contents, "ab.", sizeof contents);
+}
+
+static void test_two_lock_files_share_a_page(void **state)
+{
+    take_two_lock_files();
+    share_page();
+}
+
+/* A mount without a cache keeps 4 MiB of originals. */
+static void test_two_lock_files_share_a_page_of_a_large_mapping(void **state)
+{
+    const size_t size = 6 << 20;
+    ok(ftruncate(b.fd, (off_t)size));
+    take_two_lock_files();
+    volatile char *all = mmap(NULL, size, PROT_READ, MAP_SHARED, b.fd, 0);
+    assert_true(all != MAP_FAILED);
+    for (size_t at = PAGE; at < size; at += PAGE) assert_int_equal(all[at], 0);
+    ok(munmap((void *)all, size));
+    lock(&b, F_WRLCK, WHOLE); /* It waits until the pages have been dropped. */
+    share_page();
 }
 
 static void test_each_delegation_refreshes_the_mapping(void **state)
@@ -180,6 +207,14 @@ static void test_lost_delegation_discards_unwritten_stores(void **state)
     lose_session_and_expect_fence();
 }
 
+static void test_lost_delegation_discards_stores_under_a_shared_lock(void **state)
+{
+    lock(&a, F_RDLCK, WHOLE);
+    a.page[0] = 'a';
+    lock(&a, F_UNLCK, WHOLE);
+    lose_session_and_expect_fence();
+}
+
 static void test_lost_delegation_spares_a_clean_mapping(void **state)
 {
     lock(&a, F_WRLCK, WHOLE);
@@ -202,11 +237,13 @@ int main(void)
         mapped_test(test_removing_a_lock_file_writes_pages_back),
         mapped_test(test_lock_file_protects_a_file_that_is_also_locked),
         mapped_test(test_two_lock_files_share_a_page),
+        mapped_test(test_two_lock_files_share_a_page_of_a_large_mapping),
         mapped_test(test_each_delegation_refreshes_the_mapping),
         mapped_test(test_ranges_share_a_page),
         mapped_test(test_lost_delegation_spares_a_clean_mapping),
         mapped_test(test_lost_lock_stops_page_faults),
         mapped_test(test_lost_delegation_discards_unwritten_stores),
+        mapped_test(test_lost_delegation_discards_stores_under_a_shared_lock),
     };
     return cmocka_run_group_tests(tests, setup, teardown_mounts);
 }
