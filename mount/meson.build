@@ -35,6 +35,7 @@ mount_sources = files(
   'kernel/dentry.c',
   'kernel/growing.c',
   'kernel/guard.c',
+  'kernel/inherited.c',
   'kernel/inspector.c',
   'kernel/installer.c',
   'kernel/link_count.c',

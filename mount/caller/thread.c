@@ -13,7 +13,7 @@
 #include "cache/loans.h"
 #include "mount/caller/proc.h"
 
-enum { SCHEDSTAT_MAX = 80, STACK_TEXT_MAX = 1024, DECIMAL = 10 };
+enum { SCHEDSTAT_MAX = 80, STACK_TEXT_MAX = 1024, DECIMAL = 10, DEVICE_TEXT_MAX = 24, MAPS_DEVICE_COLUMN = 3 };
 enum { KTHREADD_PID = 2 }; /* the parent of all kernel threads */
 
 /* ---- what it is doing ---- */
@@ -164,4 +164,22 @@ bool thread__with_copy(pid_t thread, dev_t device, uint64_t ino, bool (*use)(int
     bool used = thread__with_descriptor(process, device, ino, use_copy, &copying);
     close(copying.pidfd);
     return used;
+}
+
+/* ---- its mappings ---- */
+
+void thread__list_mapped(pid_t thread, dev_t device, struct buf *inodes)
+{
+    char path[PROC_PATH_BYTES], wanted[DEVICE_TEXT_MAX], *line = NULL;
+    size_t capacity = 0;
+    FILE *maps = fopen(proc_path(path, thread, "maps"), "re");
+    if (!maps) return;
+    const size_t length = (size_t)snprintf(wanted, sizeof wanted, " %02x:%02x ", major(device), minor(device));
+    while (getline(&line, &capacity, maps) > 0) {
+        const char *at = line;
+        for (int column = 0; at && column < MAPS_DEVICE_COLUMN; column++) at = strchr(at + 1, ' ');
+        if (at && strncmp(at, wanted, length) == 0) put_u64(inodes, strtoull(at + length, NULL, DECIMAL));
+    }
+    free(line);
+    fclose(maps);
 }

@@ -3,6 +3,7 @@
 #ifndef QFS_MOUNT_CALLER_THREAD_H
 #define QFS_MOUNT_CALLER_THREAD_H
 
+#include "base/base.h"
 #include "mount/proc_status.h"
 
 /* ---- what it is doing ---- */
@@ -53,5 +54,10 @@ typedef bool descriptor_fn(int dir, const char *name, void *arg);
 bool thread__with_descriptor(pid_t thread, dev_t device, uint64_t ino, descriptor_fn *use, void *arg);
 /* The same with copies of those descriptors, which are closed afterwards. It needs the right to trace the thread. */
 bool thread__with_copy(pid_t thread, dev_t device, uint64_t ino, bool (*use)(int fd));
+
+/* ---- its mappings ---- */
+
+/* Appends the u64 numbers of the device's inodes that it maps. It can block, and needs the right to inspect the thread. */
+void thread__list_mapped(pid_t thread, dev_t device, struct buf *inodes);
 
 #endif

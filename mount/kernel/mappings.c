@@ -5,6 +5,7 @@
 
 #include "kv/lock_use.h"
 #include "mount/caller/thread.h"
+#include "mount/kernel/inherited.h"
 
 #define ORIGINALS_SHARE     8U /* of the cache */
 #define ORIGINALS_BYTES_MIN ((uint64_t)4 * MIB)
@@ -129,13 +130,19 @@ static void add_opener(struct mount *m, struct mapping *f, struct file_opener op
     m->locks.mappings->changes++;
 }
 
-/* Whether the thread's process may map the file. Callers outside the mount's PID namespace all count as one process.
- * The NFS server uses pages, but maps none. */
-static bool is_used_by(struct mount *m, struct mapping *f, pid_t thread)
+static struct file_locker *locker_of(struct mount *m, pid_t thread)
 {
     struct file_locker *locker = &m->locks.mappings->lockers[(unsigned)thread % MAPPING_LOCKERS];
     const uint64_t now = clock_now(m->clock);
     if (locker->thread != thread || now > locker->seen_at + LOCKER_MEMORY_NS) *locker = users__locker(thread, now);
+    return locker;
+}
+
+/* Whether the thread's process may map the file. Callers outside the mount's PID namespace all count as one process.
+ * The NFS server uses pages, but maps none. */
+static bool is_used_by(struct mount *m, struct mapping *f, pid_t thread)
+{
+    const struct file_locker *locker = locker_of(m, thread);
     if (locker->is_nfs_server) return false;
     for (size_t i = 0; i < f->opener_count; i++)
         if (users__share_mappings(&f->openers[i], locker)) return true;
@@ -173,10 +180,14 @@ static bool is_index(const struct mount *m, const struct handle *h)
     return mount__slot(&m->ledger, h->id)->database.is_index;
 }
 
+static bool lacks_guard(const struct mount *m, const struct mapping *f, uint64_t ino)
+{
+    return !f->is_index && !mapping_is_guarded_by(f, ino) && !mount__node_find(m, f->ino)->pages.elf;
+}
+
 static void consider_guard(struct mount *m, struct mapping *f, uint64_t ino, pid_t thread)
 {
-    if (f->is_index || mapping_is_guarded_by(f, ino) || mount__node_find(m, f->ino)->pages.elf) return;
-    if (is_used_by(m, f, thread)) add_guard(m, f, ino);
+    if (lacks_guard(m, f, ino) && is_used_by(m, f, thread)) add_guard(m, f, ino);
 }
 
 /* A process can take a lock before it loads the first page, which then already needs its original. */
@@ -390,12 +401,62 @@ static void enter_guarded(struct request *r, bool exclusive)
     }
 }
 
-void mount__mappings_enter(struct request *r, bool exclusive)
+static void enter_all(struct request *r)
 {
+    const bool exclusive = r->call.op.mode == KV_LOCK_EXCLUSIVE;
     struct mapping *own = mount__mapping_find(r->m, r->node->ino);
     if (own && !own->is_index) enter(r->m, own, exclusive);
     enter_guarded(r, exclusive);
     mount__sweeps_await(r);
+}
+
+/* Whether the caller may have a mapping from a process that is no longer its ancestor, or a distant one. */
+static bool may_inherit(struct request *r)
+{
+    struct mount *m = r->m;
+    const pid_t thread = fuse_req_ctx(r->req)->pid;
+    if (memo_of(m, r->node->ino, thread)->has_entered || is_index(m, mount__slot_object(&m->ledger, r->fi.fh)))
+        return false;
+    list_for_each(l, &m->locks.mappings->files)
+    {
+        const struct mapping *f = mapping_of(l);
+        if (!lacks_guard(m, f, r->node->ino)) continue;
+        const struct file_locker *locker = locker_of(m, thread);
+        if (locker->inherits_nothing || locker->is_nfs_server) return false;
+        for (size_t i = 0; i < f->opener_count; i++)
+            if (users__may_share_mappings(&f->openers[i], locker)) return true;
+    }
+    return false;
+}
+
+static bool is_listed(struct slice inodes, uint64_t ino)
+{
+    for (struct reader in = reader_of(inodes); reader_left(&in);)
+        if (get_u64(&in) == ino) return true;
+    return false;
+}
+
+static void enter_inherited(struct request *r, struct slice mapped)
+{
+    struct mount *m = r->m;
+    const pid_t thread = fuse_req_ctx(r->req)->pid;
+    bool inherits = false;
+    list_for_each(l, &m->locks.mappings->files)
+    {
+        struct mapping *f = mapping_of(l);
+        if (!is_listed(mapped, mount__shown_inode(&m->root, f->ino)) || is_used_by(m, f, thread)) continue;
+        inherits = true;
+        add_user(m, f, thread);
+        consider_guard(m, f, r->node->ino, thread);
+    }
+    locker_of(m, thread)->inherits_nothing = !inherits;
+    enter_all(r);
+}
+
+void mount__mappings_enter(struct request *r)
+{
+    if (may_inherit(r)) return mount__inherited_search(r, enter_inherited);
+    enter_all(r);
 }
 
 void mount__mappings_send(void *mount, struct kv_call *call)

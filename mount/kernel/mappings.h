@@ -119,8 +119,8 @@ void mount__mappings_note_request(struct mount *m, const struct handle *h, pid_t
 /* The thread may release locks by closing the handle. */
 void mount__mappings_note_locker(struct mount *m, const struct handle *h, pid_t thread);
 /* Calls r->finish() when the mappings are ready for a lock that has been granted on r->node, whose own stale pages
- * have been dropped. */
-void mount__mappings_enter(struct request *r, bool exclusive);
+ * have been dropped. r->fi.fh is the handle, and r->call.op.mode the type of the lock. */
+void mount__mappings_enter(struct request *r);
 /* For an UNLINK or RENAME. The next program will lock another file of that name, so no recall announces it. This calls
  * resume() once the stores that the old file's locks protect have been written. */
 void mount__mappings_before_removal(struct request *r, void (*resume)(struct request *r));

@@ -29,5 +29,10 @@ bool users__share_mappings(const struct file_opener *opener, const struct file_l
     if (!opener->process) return false;
     for (unsigned i = 0; i < LOCKER_GENERATIONS; i++)
         if (locker->lineage[i] == opener->process) return true;
-    return opener->program == locker->program && thread__has_ended(opener->process);
+    return users__may_share_mappings(opener, locker) && thread__has_ended(opener->process);
+}
+
+bool users__may_share_mappings(const struct file_opener *opener, const struct file_locker *locker)
+{
+    return opener->process && opener->program == locker->program;
 }

@@ -130,11 +130,10 @@ static struct flock range_of(const struct kv_lock *lock)
 
 static void reply_locked(struct request *r, const struct kv_reply *reply) { mount__reply_err(r, r->fenced ? -EIO : 0); }
 
-/* r->call.op.mode is the type of the lock. */
 static void enter_mappings(struct request *r)
 {
     r->finish = reply_locked;
-    mount__mappings_enter(r, r->call.op.mode == KV_LOCK_EXCLUSIVE);
+    mount__mappings_enter(r);
 }
 
 static void refresh_pages(struct request *r)
@@ -217,7 +216,7 @@ static void submit(fuse_req_t req, const struct fuse_file_info *fi, struct kv_lo
     /* The nodes apply the same rule, but they do not see a request that is made under a delegation. */
     if (r->m->locks.shared_only && call.lock.type == KV_LOCK_EXCLUSIVE && !call.test)
         return mount__reply_err(r, -EROFS);
-    call.handle = fi->fh;
+    r->fi.fh = call.handle = fi->fh;
     recognize_database(r->m, &call);
     call.timeout = r->m->soft_timeout_ms * NS_PER_MS;
     call.done = on_done;

@@ -96,6 +96,17 @@ def continue_in_child(parent_stays):
     return os.getpid()
 
 
+def continue_in_orphan():
+    """The caller keeps running, and its grandchild serves the further calls."""
+    if os.fork():
+        while True:
+            signal.pause()
+    middle = os.getpid()
+    continue_in_child(False)
+    until(lambda: os.getppid() != middle)
+    return os.getpid()
+
+
 def continue_in_child_with_id(pid):
     """Returns False if the caller may not choose the id."""
     clone3, wanted = 435, ctypes.c_int(pid)
@@ -342,6 +353,18 @@ class Mappings(unittest.TestCase):
                     first.child.join()
                 first.call(rename_process)
                 self.count_under_lock_file(first, second)
+
+    def test_a_lock_file_works_after_a_double_fork(self):
+        first, second = self.pair()
+        self.addCleanup(os.kill, first.call(continue_in_orphan), signal.SIGKILL)
+        self.count_under_lock_file(first, second)
+
+    def test_a_lock_file_works_in_a_distant_descendant(self):
+        first, second = self.pair()
+        for _ in range(6):
+            pid = first.call(continue_in_child, True)
+        self.addCleanup(os.kill, pid, signal.SIGKILL)
+        self.count_under_lock_file(first, second)
 
     def test_a_lock_file_works_in_a_child_with_the_id_of_an_earlier_locker(self):
         first, second = self.pair()
