@@ -91,7 +91,7 @@ static void pin(struct request *r)
         if (f.access[i] == KV_ACCESS_WRITE && (e->level < KV_LEASE_SHARED || e->pins)) make_blind(r);
         if (f.access[i] >= KV_ACCESS_WRITE) cache__invalidate(r->cache, e);
         if (f.access[i] >= KV_ACCESS_WRITE) cache__disturb(r->cache, e);
-        if (f.access[i] >= KV_ACCESS_WRITE && e->path.passage) e->path.passage->own_change = r->cache->now;
+        if (f.access[i] >= KV_ACCESS_WRITE) e->path.own_change = r->cache->now;
         if (f.access[i] >= KV_ACCESS_RIGHTS) e->path.pins++;
         if (r->internal) cache__recall_names(r->cache, e->ino);
         if (r->op.code != KV_WRITE) cache__names_uncertain(r->cache, e);

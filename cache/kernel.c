@@ -72,19 +72,14 @@ static bool protects_owner(const struct cache *c, uint64_t ino)
     return is_passable(c, ino) ? is_established(c, cache__find(c, ino)) : leased(c, ino) != NULL;
 }
 
-/* The calls that change a directory hold its lock. Each recall of a lent subdirectory would make them wait. */
-static bool is_changed_here(const struct cache *c, const struct cache_passage *passage)
-{
-    return passage->own_change && c->now - passage->own_change < QUIET_NS;
-}
-
-/* A passage lends only the names of subdirectories, whose own leases protect them. */
+/* A passage lends only the names of subdirectories, whose own leases protect them. Each recall of one would stop the
+ * mount's own changes there, unless it recognizes their permission checks (loans.h). */
 static struct entry *lender_of(const struct cache *c, struct loans_name at, const struct fs_attr *attr)
 {
     if (at.dir != c->kernel.lendable_dir) return NULL;
     if (!is_passable(c, at.dir)) return leased(c, at.dir);
     struct entry *dir = cache__find(c, at.dir);
-    if (is_changed_here(c, dir->path.passage)) return NULL;
+    if (cache__is_changed_here(c, dir)) return NULL;
     const struct entry *child = attr && S_ISDIR(attr->mode) ? cache__find_named(c, at.dir, at.name) : NULL;
     return child && child->ino == attr->ino && is_established(c, child) ? dir : NULL;
 }

@@ -540,6 +540,15 @@ uint64_t loans_timeout_at(const struct loans *l, uint64_t dir, uint64_t since)
     return at;
 }
 
+enum loans_verdict loans_attempt(struct loans *l, uint64_t dir, struct loans_wait *wait)
+{
+    if (loans_admit(l, dir, wait->since))
+        return wait->timeout_at && l->now >= wait->timeout_at ? LOANS_TIMED_OUT : LOANS_ADMITTED;
+    if (wait->has_looked_up) return LOANS_ADMITTED;
+    wait->timeout_at = loans_timeout_at(l, dir, wait->since);
+    return LOANS_HELD;
+}
+
 void loans_expired(struct loans *l, uint64_t dir, uint64_t ticket)
 {
     struct omap_iter it;

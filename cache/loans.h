@@ -18,9 +18,10 @@
  * directory's lock, or for the pages of a file. So once the thread has slept, an expiry is a receipt, because it takes
  * that lock. Failing that, a call waits only for names that were installed before it, or within LOANS_PAUSE_NS.
  *
- * A held call may own the lock that an expiry needs, and then waits for a timeout. The mount's own changes therefore
- * make no name stale: the kernel corrects the names itself. It sleeps before that only to set up the inode of a new
- * name, so any other sleep is a receipt for a change. */
+ * A change checks the permissions again under the lock that an expiry needs. It has looked its names up by then, so
+ * the gate lets it pass. If the mount cannot recognize that check, the call waits for a timeout. The mount's own changes
+ * therefore make no name stale: the kernel corrects the names itself. It sleeps before that only to set up the inode of
+ * a new name, so any other sleep is a receipt for a change. */
 #ifndef QFS_CACHE_LOANS_H
 #define QFS_CACHE_LOANS_H
 
@@ -146,6 +147,17 @@ bool loans_admit(struct loans *l, uint64_t dir, uint64_t since);
 /* After a refusal, returns when a timeout will admit the call. The result is 0 if the call only waits for changes that
  * end by themselves, because they are at the cluster or their threads are runnable. */
 uint64_t loans_timeout_at(const struct loans *l, uint64_t dir, uint64_t since);
+
+struct loans_wait {
+    uint64_t since;      /* the value of loans_now() at the first attempt */
+    uint64_t timeout_at; /* of the latest refusal */
+    bool has_looked_up;  /* The call will use no further name without checking the permissions again. */
+};
+
+enum loans_verdict { LOANS_HELD, LOANS_ADMITTED, LOANS_TIMED_OUT };
+
+/* Combines those two functions for one attempt of a GETATTR. */
+enum loans_verdict loans_attempt(struct loans *l, uint64_t dir, struct loans_wait *wait);
 void loans_expired(struct loans *l, uint64_t dir, uint64_t ticket);
 
 /* ---- upkeep ---- */

@@ -102,6 +102,8 @@ static bool scan_waits(const struct footprint *f, const struct kv_op *op, bool r
     if (requested) return wait_until(c, cache__asking_since(c) + GRANT_WAIT_NS);
     if (!dir->listing) return false;
     if (dir->level == KV_LEASE_ATTR) return dir->listing->fetching && !cache__pages_cover(c, dir, op);
+    /* The lookups of a change would pause under the directory's lock, and stop all other calls there. */
+    if (op->code == KV_LOOKUP && cache__is_changed_here(c, dir)) return false;
     const struct contention *recalled = &dir->demand.shared;
     bool pauses = !recalled->wasted && recalled->pause_ns <= PAUSE_WAIT_NS && wait_until(c, recalled->ask_at);
     c->stats.pauses += pauses;
@@ -169,6 +171,7 @@ static void mark_changed(struct cache *c, struct entry *e, uint64_t chunk)
 {
     struct contention *new_files = cache__new_among(c, e);
     e->chunk = chunk;
+    e->path.own_change = c->now;
     if (new_files) contention_saved(new_files, CONTENTION_COMMIT);
     cache__note_saved(e, KV_LEASE_EXCLUSIVE, CONTENTION_COMMIT);
     cache__disturb(c, e);

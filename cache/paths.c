@@ -40,6 +40,11 @@ void cache__protect_children(struct cache *c, const struct entry *dir)
     }
 }
 
+bool cache__is_changed_here(const struct cache *c, const struct entry *dir)
+{
+    return dir->path.own_change && c->now - dir->path.own_change < NS_PER_S;
+}
+
 /* ---- the leader's replies ---- */
 
 /* Only a lease vouches for permissions, so those of the reply are ignored. */

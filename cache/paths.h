@@ -22,7 +22,6 @@ struct entry;
 struct cache_passage {
     struct fs_attr attr; /* The times, size, version and link count are those of the leader's latest reply. */
     unsigned misses;     /* forwarded queries about entries since such a reply showed a change */
-    uint64_t own_change; /* when this mount last began a change of the directory, or 0 */
     size_t acl_bytes;
     uint8_t acl[];
 };
@@ -32,6 +31,7 @@ struct cache_path {
     struct omap *names;            /* the inodes of its named children; NULL while there are none */
     struct cache_passage *passage; /* may be NULL */
     uint64_t since;                /* The mount has had a lease, and has not moved the inode, since this time. */
+    uint64_t own_change;           /* when this mount last began to change the inode, or 0 */
     uint32_t pins;                 /* synchronous changes in flight that affect its name or permissions */
     bool is_new;                   /* It is a new file (forward.c). This counts only while it is named. */
     bool is_passed;                /* Other mounts may have a passage beside the exclusive lease. */
@@ -45,6 +45,9 @@ void cache__protect_name(struct cache *c, struct entry *e);
 void cache__protect_children(struct cache *c, const struct entry *dir);
 /* Takes the leader's reply to a query. All changes that had completed at `asked_at` precede the query. */
 void cache__paths_learn(struct cache *c, const struct kv_op *op, const struct kv_reply *reply, uint64_t asked_at);
+
+/* Whether this mount has changed the directory within the last second. Such calls hold the directory's lock. */
+bool cache__is_changed_here(const struct cache *c, const struct entry *dir);
 
 /* ---- passages ---- */
 

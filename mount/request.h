@@ -87,7 +87,8 @@ struct request {
     struct {
         struct loans_change change;
         void (*reply)(struct request *r);
-        uint64_t since, timeout_at;
+        struct loans_wait wait;
+        bool knows_caller; /* Its stack has been read. */
         pid_t thread;
         int status; /* of the reply */
     } naming;       /* names.c */

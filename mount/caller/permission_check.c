@@ -20,12 +20,32 @@ static const char *after_frame(const char *line, const char *function)
     return name[1 + length] == '+' || name[1 + length] == '.' ? end + 1 : NULL;
 }
 
+static const char *skip_frame(const char *line, const char *function)
+{
+    const char *next = after_frame(line, function);
+    return next ? next : line;
+}
+
+/* The names differ between releases, and a compiler can inline any of these functions into the next. */
+static bool is_frame_of_change(const char *line)
+{
+    static const char *const functions[] = {
+        "may_create",   "may_create_dentry", "may_delete",        "may_delete_dentry", "vfs_create", "vfs_mknod",
+        "vfs_mkdir",    "vfs_symlink",       "vfs_link",          "vfs_unlink",        "vfs_rmdir",  "vfs_rename",
+        "may_o_create", "lookup_open",       "open_last_lookups", "xattr_permission",  "may_setattr"};
+    for (size_t i = 0; i < sizeof functions / sizeof *functions; i++)
+        if (after_frame(line, functions[i])) return true;
+    return false;
+}
+
 /* Only the innermost request counts, and fuse_perm_getattr() is usually inlined. */
-bool permission_check__is_in_stack(const char *stack)
+enum getattr_purpose permission_check__purpose_in(const char *stack)
 {
     const char *sender = strstr(stack, " fuse_do_getattr");
     const char *caller = sender ? after_frame(sender, "fuse_do_getattr") : NULL;
-    return caller && (after_frame(caller, "fuse_permission") || after_frame(caller, "fuse_perm_getattr"));
+    const char *above = caller ? skip_frame(skip_frame(caller, "fuse_perm_getattr"), "fuse_permission") : NULL;
+    if (above == caller) return GETATTR_FOR_STAT;
+    return is_frame_of_change(skip_frame(above, "inode_permission")) ? GETATTR_FOR_CHANGE : GETATTR_FOR_CHECK;
 }
 
 /* The mount often preempts the thread that has woken it, which is then still runnable. */
@@ -55,16 +75,16 @@ static bool can_read_stacks(void)
 }
 
 /* The stack of a running thread is empty or, without the ORC unwinder, can show the frames of an earlier call. */
-bool permission_check__is_caller(pid_t thread)
+enum getattr_purpose permission_check__purpose(pid_t thread)
 {
     char text[TEXT_MAX];
-    if (!thread || !can_read_stacks()) return false;
+    if (!thread || !can_read_stacks()) return GETATTR_UNKNOWN;
     for (unsigned attempt = 0; attempt < ATTEMPTS; attempt++) {
         const int processor = sched_getcpu();
-        if (!read_text(thread, "stat", text)) return false;
+        if (!read_text(thread, "stat", text)) break;
         if (!permission_check__is_at_rest(text, processor) || processor != sched_getcpu()) continue;
-        if (!read_text(thread, "stack", text)) return false;
-        if (*text) return permission_check__is_in_stack(text);
+        if (!read_text(thread, "stack", text)) break;
+        if (*text) return permission_check__purpose_in(text);
     }
-    return false;
+    return GETATTR_UNKNOWN;
 }

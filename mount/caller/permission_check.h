@@ -8,12 +8,19 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
-/* For a thread that waits for the GETATTR of a directory. Returns true only if no program will get the reply. */
-bool permission_check__is_caller(pid_t thread);
+enum getattr_purpose {
+    GETATTR_UNKNOWN,    /* The stack is hidden, or the thread is still running. */
+    GETATTR_FOR_STAT,   /* or for anything else that is not known to be a permission check */
+    GETATTR_FOR_CHECK,  /* No program will get the reply. */
+    GETATTR_FOR_CHANGE, /* It is the check that follows the lookups of a change, usually under the directory's lock. */
+};
+
+/* For a thread that waits for the GETATTR of a directory. */
+enum getattr_purpose permission_check__purpose(pid_t thread);
 
 /* These two take the texts of /proc/TID/stack and /proc/TID/stat. The second returns whether the thread has left its
  * processor, given that the reader was running on `processor`. */
-bool permission_check__is_in_stack(const char *stack);
+enum getattr_purpose permission_check__purpose_in(const char *stack);
 bool permission_check__is_at_rest(const char *stat, int processor);
 
 #endif

@@ -6,6 +6,7 @@
 #include <sys/mman.h>
 #include <sys/stat.h>
 
+#include "mount/caller/permission_check.h"
 #include "mount/caller/thread.h"
 #include "mount/quickstat.h"
 #include "mount/state.h"
@@ -167,21 +168,20 @@ void mount__names_end_change(struct request *r)
 
 /* ---- the gate ---- */
 
-static bool is_admitted(struct request *r)
+/* Only a timeout releases a rename. */
+static enum loans_verdict attempt(struct request *r)
 {
     struct loans *loans = cache_loans(r->m->cache);
-    uint64_t dir = mount__inode_of(r->attr.ino);
-    if (r->naming.change.kind) return loans_admit_change(loans, r->naming.change, r->naming.since);
-    if (loans_admit(loans, dir, r->naming.since)) return true;
-    r->naming.timeout_at = loans_timeout_at(loans, dir, r->naming.since);
-    return false;
+    if (!r->naming.change.kind) return loans_attempt(loans, mount__inode_of(r->attr.ino), &r->naming.wait);
+    return loans_admit_change(loans, r->naming.change, r->naming.wait.since) ? LOANS_TIMED_OUT : LOANS_HELD;
 }
 
-/* Only a timeout releases a rename. */
-static bool has_timed_out(const struct request *r)
+static void examine_caller(struct request *r)
 {
-    if (r->naming.change.kind) return true;
-    return r->naming.timeout_at && loans_now(cache_loans(r->m->cache)) >= r->naming.timeout_at;
+    if (!r->naming.wait.timeout_at || r->naming.knows_caller) return;
+    const enum getattr_purpose purpose = permission_check__purpose(thread_of(r));
+    r->naming.knows_caller = purpose != GETATTR_UNKNOWN;
+    r->naming.wait.has_looked_up = purpose == GETATTR_FOR_CHANGE;
 }
 
 static void poll_soon(struct mount *m) { clock_arm(m->clock, &m->names.poll, clock_now(m->clock) + POLL_NS); }
@@ -191,8 +191,10 @@ static void release_held(struct mount *m)
     list_for_each_safe(link, next, &m->names.held)
     {
         struct request *r = container_of(link, struct request, parked);
-        if (!is_admitted(r)) continue;
-        m->stats.timer_waits += has_timed_out(r);
+        examine_caller(r);
+        const enum loans_verdict verdict = attempt(r);
+        if (verdict == LOANS_HELD) continue;
+        m->stats.timer_waits += verdict == LOANS_TIMED_OUT;
         list_remove(link);
         r->naming.reply(r);
     }
@@ -205,8 +207,8 @@ void mount__names_admit(struct request *r, void (*reply)(struct request *r))
 {
     struct lent_names *names = &r->m->names;
     if (!names->enabled || (!r->naming.change.kind && !S_ISDIR(r->attr.mode))) return reply(r);
-    r->naming.since = loans_now(cache_loans(r->m->cache));
-    if (is_admitted(r)) return reply(r);
+    r->naming.wait = (struct loans_wait){.since = loans_now(cache_loans(r->m->cache))};
+    if (attempt(r) != LOANS_HELD) return reply(r);
     r->naming.reply = reply;
     if (list_empty(&names->held)) poll_soon(r->m);
     names->holds++;

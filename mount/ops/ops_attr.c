@@ -24,7 +24,7 @@ static bool needs_only_permissions(const struct request *r, fuse_ino_t ino)
 {
     const pid_t caller = fuse_req_ctx(r->req)->pid;
     if (r->statx || !cache_has_passage(r->m->cache, mount__inode_of(ino))) return false;
-    return !mount__check_of_thread(r->m, caller) && permission_check__is_caller(caller);
+    return !mount__check_of_thread(r->m, caller) && permission_check__purpose(caller) >= GETATTR_FOR_CHECK;
 }
 
 /* The kernel passes a handle only when it needs the size itself: for lseek(SEEK_END) and for cached reads. */

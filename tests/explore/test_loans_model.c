@@ -71,7 +71,7 @@ struct thread {
 static struct model {
     uint64_t seed;
     struct prng rng;
-    bool can_expire, inodes_are_directories, files_have_pages, slow_disks, traces;
+    bool can_expire, inodes_are_directories, files_have_pages, slow_disks, sees_stacks, traces;
     bool alone; /* No outcome is lost, and no thread gives a receipt by using CPU time. */
     unsigned truth[NAMES];
     uint64_t kernel_time, clock;
@@ -234,7 +234,8 @@ static void answer_getattr(struct thread *t)
 {
     uint64_t dir = place_of(t->name).dir;
     loans_receipt(m.loans, id_of(t));
-    if (!loans_admit(m.loans, dir, held_since(t))) {
+    struct loans_wait wait = {.since = held_since(t), .has_looked_up = m.sees_stacks && m.dirs[dir].locker == t};
+    if (loans_attempt(m.loans, dir, &wait) == LOANS_HELD) {
         seen.holds++;
         seen.holds_under_lock += m.dirs[dir].locker == t;
         return;
@@ -569,7 +570,7 @@ static void require_calls_to_end(void)
 
 static void start(uint64_t seed, bool traces)
 {
-    m = (struct model){.seed = seed, .traces = traces, .truth = {1, 2, 3}};
+    m = (struct model){.seed = seed, .sees_stacks = seed % 2 == 0, .traces = traces, .truth = {1, 2, 3}};
     prng_seed(&m.rng, seed);
     m.can_expire = prng_chance(&m.rng, 80);
     m.inodes_are_directories = draw(2);

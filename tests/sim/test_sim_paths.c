@@ -6,7 +6,7 @@
 
 #include "cache/paths.h"
 
-enum { FILES = 200, OWNER = 7, MODE = 0750 };
+enum { FILES = 200, STEPS = 10, OWNER = 7, MODE = 0750 };
 
 static struct rig rig;
 static uint64_t dir;
@@ -292,6 +292,41 @@ static void a_mount_that_changes_a_busy_directory_borrows_no_name_there(void **s
     rig_stop(&rig);
 }
 
+/* The lookup that precedes a creation holds the directory's lock, so a pause would stop all calls there. */
+static void a_mount_that_changes_a_large_directory_never_pauses_there(void **state)
+{
+    const struct cache_config config = {.bytes = ROOMY, .page_entries = 2};
+    for (unsigned changes = 0; changes < 2; changes++) {
+        rig_start_mounts(&rig, config, config, LEVEL_NEWEST);
+        dir = rig_make(&rig.kv, FS_ROOT_INO, "d", S_IFDIR);
+        for (char name[] = "a"; *name <= 'z'; ++*name) rig_make(&rig.kv, dir, name, S_IFDIR);
+        for (unsigned i = 0; i < STEPS; i++) {
+            char own[16];
+            snprintf(own, sizeof own, "own%u", i);
+            if (changes) rig_make(&rig.b, dir, own, S_IFDIR);
+            for (unsigned passes = 0; passes < 3; passes++)
+                for (char name[] = "a"; *name <= 'z'; ++*name) succeed(&rig.b, walking(KV_LOOKUP, dir, name));
+            sim_sleep(rig.cluster, 50);
+            succeed(&rig.kv, setting(FS_SET_MTIME));
+            assert_int_equal(rig_call(&rig.b, walking(KV_LOOKUP, dir, "absent")), -ENOENT);
+        }
+        assert_int_equal(cache_stats(rig.b.cache).pauses > 0, !changes);
+        rig_stop(&rig);
+    }
+}
+
+/* The imports of a standby recall nothing. */
+static void a_cluster_that_becomes_a_standby_ends_all_passages(void **state)
+{
+    start_busy();
+    succeed(&rig.kv, (struct kv_op){.code = KV_STANDBY_FOLLOW});
+    assert_int_equal(rig_call(&rig.kv, named(KV_LOOKUP, FS_ROOT_INO, "d")), -ENOENT);
+    sim_sleep(rig.cluster, KV_LEASE_VALID_NS / NS_PER_MS);
+    assert_int_equal(rig_call(&rig.b, walking(KV_LOOKUP, FS_ROOT_INO, "d")), -ENOENT);
+    assert_false(cache_has_passage(rig.b.cache, dir));
+    rig_stop(&rig);
+}
+
 int main(void)
 {
     cmocka_set_test_filter(getenv("QFS_ONLY"));
@@ -311,6 +346,8 @@ int main(void)
         cmocka_unit_test(a_quiet_directory_is_soon_leased_again),
         cmocka_unit_test(a_lent_name_outlasts_other_changes_but_not_its_own),
         cmocka_unit_test(a_mount_that_changes_a_busy_directory_borrows_no_name_there),
+        cmocka_unit_test(a_mount_that_changes_a_large_directory_never_pauses_there),
+        cmocka_unit_test(a_cluster_that_becomes_a_standby_ends_all_passages),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

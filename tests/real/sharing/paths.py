@@ -1,4 +1,5 @@
 """An ordinary user of mount B reads d/sub/f, while mount A creates files in d."""
+import concurrent.futures
 import contextlib
 import itertools
 import json
@@ -6,15 +7,16 @@ import os
 import signal
 import struct
 import subprocess
+import threading
 import time
 import unittest
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from deadlines import scaled
 
 A, B, OLD = Path("a"), Path("b"), Path("old")
-USER, ACL, STEPS = 1000, "system.posix_acl_access", 20
+USER, ACL, STEPS, JOBS = 1000, "system.posix_acl_access", 20, 12
 NUMBERS = itertools.count()
 
 
@@ -45,6 +47,23 @@ def as_user() -> Iterator[None]:
     finally:
         os.seteuid(0)
         os.setegid(0)
+
+
+@contextlib.contextmanager
+def repeating(step: Callable[[], object]) -> Iterator[None]:
+    done = threading.Event()
+
+    def repeat() -> None:
+        while not done.wait(0.001):
+            step()
+
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        result = pool.submit(repeat)
+        try:
+            yield
+        finally:
+            done.set()
+        result.result()
 
 
 class Scene(unittest.TestCase):
@@ -130,6 +149,34 @@ class Walks(Scene):
             (A / self.dir / "f").unlink()
             scratch.rmdir()
             self.assertFalse(scratch.exists())
+
+    def test_own_changes_beside_recalls(self) -> None:
+        """Each change checks permissions under the directory's lock, while A makes the lent names there stale."""
+        here, jobs = B / self.dir, [self.dir / f"job{index}" for index in range(JOBS)]
+        for job in jobs:
+            (A / job).mkdir()
+
+        def change() -> None:
+            (here / "dir").mkdir()
+            (here / "file").touch()
+            (here / "link").hardlink_to(here / "file")
+            (here / "symlink").symlink_to("file")
+            os.mkfifo(here / "fifo")
+            (here / "fifo").rename(here / "link")
+            (here / "dir").rmdir()
+            for name in "file", "link", "symlink":
+                (here / name).unlink()
+
+        with repeating(change), repeating(lambda: [(B / job).stat() for job in jobs]):
+            holds, deadline = counter(B, "name_waits"), time.monotonic() + scaled(60)
+            for step in itertools.count():
+                job, mode = jobs[step % JOBS], 0o700 + step % 0o100
+                (A / job).chmod(mode)
+                self.assertEqual((B / job).stat().st_mode & 0o777, mode)
+                time.sleep(0.02)
+                self.assertLess(time.monotonic(), deadline, "no call has met a stale name")
+                if step >= 5 * STEPS and counter(B, "name_waits") >= holds + STEPS:
+                    break
 
 
 class Faults(Scene):
