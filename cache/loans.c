@@ -540,12 +540,22 @@ uint64_t loans_timeout_at(const struct loans *l, uint64_t dir, uint64_t since)
     return at;
 }
 
+static bool awaits_expiry(const struct loans *l, uint64_t dir, uint64_t since)
+{
+    struct omap_iter it;
+    for (const struct name_loan *n = first_in(&it, l->suspects, dir); n; n = next_in(&it, dir))
+        if (holds_call(l, n, since) && !n->ticket && !n->changing) return false;
+    return true;
+}
+
 enum loans_verdict loans_attempt(struct loans *l, uint64_t dir, struct loans_wait *wait)
 {
+    const bool needed_timeout = wait->timeout_at && !(wait->awaits_expiry && wait->holds_no_lock);
     if (loans_admit(l, dir, wait->since))
-        return wait->timeout_at && l->now >= wait->timeout_at ? LOANS_TIMED_OUT : LOANS_ADMITTED;
+        return needed_timeout && l->now >= wait->timeout_at ? LOANS_TIMED_OUT : LOANS_ADMITTED;
     if (wait->has_looked_up) return LOANS_ADMITTED;
     wait->timeout_at = loans_timeout_at(l, dir, wait->since);
+    wait->awaits_expiry = awaits_expiry(l, dir, wait->since);
     return LOANS_HELD;
 }
 

@@ -151,7 +151,9 @@ uint64_t loans_timeout_at(const struct loans *l, uint64_t dir, uint64_t since);
 struct loans_wait {
     uint64_t since;      /* the value of loans_now() at the first attempt */
     uint64_t timeout_at; /* of the latest refusal */
+    bool awaits_expiry;  /* At that refusal, the names were about to be expired or corrected. */
     bool has_looked_up;  /* The call will use no further name without checking the permissions again. */
+    bool holds_no_lock;  /* It cannot delay an expiry, so a timeout that merely comes first does not count. */
 };
 
 enum loans_verdict { LOANS_HELD, LOANS_ADMITTED, LOANS_TIMED_OUT };

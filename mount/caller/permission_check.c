@@ -45,7 +45,9 @@ enum getattr_purpose permission_check__purpose_in(const char *stack)
     const char *caller = sender ? after_frame(sender, "fuse_do_getattr") : NULL;
     const char *above = caller ? skip_frame(skip_frame(caller, "fuse_perm_getattr"), "fuse_permission") : NULL;
     if (above == caller) return GETATTR_FOR_STAT;
-    return is_frame_of_change(skip_frame(above, "inode_permission")) ? GETATTR_FOR_CHANGE : GETATTR_FOR_CHECK;
+    above = skip_frame(above, "inode_permission");
+    if (after_frame(above, "link_path_walk")) return GETATTR_FOR_WALK;
+    return is_frame_of_change(above) ? GETATTR_FOR_CHANGE : GETATTR_FOR_CHECK;
 }
 
 /* The mount often preempts the thread that has woken it, which is then still runnable. */

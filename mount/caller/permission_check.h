@@ -11,7 +11,8 @@
 enum getattr_purpose {
     GETATTR_UNKNOWN,    /* The stack is hidden, or the thread is still running. */
     GETATTR_FOR_STAT,   /* or for anything else that is not known to be a permission check */
-    GETATTR_FOR_CHECK,  /* No program will get the reply. */
+    GETATTR_FOR_CHECK,  /* No program will get the reply, which also holds for the next two. */
+    GETATTR_FOR_WALK,   /* It is the check of a directory on a path, which holds no lock. */
     GETATTR_FOR_CHANGE, /* It is the check that follows the lookups of a change, usually under the directory's lock. */
 };
 

@@ -182,6 +182,7 @@ static void examine_caller(struct request *r)
     const enum getattr_purpose purpose = permission_check__purpose(thread_of(r));
     r->naming.knows_caller = purpose != GETATTR_UNKNOWN;
     r->naming.wait.has_looked_up = purpose == GETATTR_FOR_CHANGE;
+    r->naming.wait.holds_no_lock = purpose == GETATTR_FOR_WALK;
 }
 
 static void poll_soon(struct mount *m) { clock_arm(m->clock, &m->names.poll, clock_now(m->clock) + POLL_NS); }

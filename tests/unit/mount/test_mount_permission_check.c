@@ -34,7 +34,7 @@ static void a_check_that_precedes_a_lookup_is_not_that_of_a_change(void **state)
 {
     assert_purpose(CHECK FRAME("vfs_mkdir"), GETATTR_FOR_CHANGE);
     assert_purpose(CHECK FRAME("lookup_open.isra.0") FRAME("path_openat"), GETATTR_FOR_CHANGE);
-    assert_purpose(CHECK FRAME("link_path_walk.part.0") FRAME("path_openat"), GETATTR_FOR_CHECK);
+    assert_purpose(CHECK FRAME("link_path_walk.part.0") FRAME("path_openat"), GETATTR_FOR_WALK);
     assert_purpose(CHECK FRAME("lookup_one_common") FRAME("ovl_unlink") FRAME("vfs_unlink"), GETATTR_FOR_CHECK);
     assert_purpose(CHECK FRAME("vfs_create_mount"), GETATTR_FOR_CHECK);
     assert_purpose(CHECK, GETATTR_FOR_CHECK);
