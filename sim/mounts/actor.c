@@ -16,8 +16,6 @@ uint64_t sim__tick(struct world *w)
     return ++w->tick;
 }
 
-static struct clock *clock_of(const struct actor *a) { return sim_clock(a->world->cluster->world, a->proc); }
-
 /* ---- the kernel ---- */
 
 static bool on_invalidate(void *arg, uint64_t ino)
@@ -31,23 +29,19 @@ static bool on_invalidate(void *arg, uint64_t ino)
 static void on_lost(void *arg, uint64_t ino) {}
 static void on_shrunk(void *arg) {}
 
-/* This kernel installs replies at once and lets names time out. tests/explore has the model with late replies. */
+/* This kernel installs replies at once. tests/explore has the model with late replies. */
 static struct loans_probe on_probe(void *arg, int32_t thread) { return (struct loans_probe){.idle = true}; }
-static bool on_expire(void *arg, uint64_t dir, struct slice names, uint64_t ticket) { return false; }
 
 static int32_t id_of(const struct thread *t) { return (int32_t)(t - t->actor->threads) + 1; }
 
-static struct kernel_name *slot_for(struct actor *a, struct loans_name at)
-{
-    return &a->names[hash64(at.dir, at.name.p, at.name.n) % LOANS_MAX];
-}
+static struct kernel_name *slot_for(struct actor *a, struct loans_name at) { return &a->names[sim__name_slot(at)]; }
 
 static void borrow(struct thread *t, const struct kv_reply *reply)
 {
     struct actor *a = t->actor;
     const struct kv_op *op = &t->call.op;
     const struct fs_attr *attr = reply->status >= 0 ? &reply->attr : NULL;
-    uint64_t now = clock_now(clock_of(a));
+    uint64_t now = clock_now(sim__clock_of(a));
     if (attr)
         a->loans[attr->ino % LOANS_MAX] =
             (struct kernel_loan){*attr, cache_lend_attr(a->cache, attr) ? now + CACHE_KERNEL_NS : 0};
@@ -85,7 +79,7 @@ static void end_change(struct thread *t, bool succeeded)
 
 static bool kernel_answers(struct actor *a, const struct kv_op *op, struct event *event)
 {
-    uint64_t now = clock_now(clock_of(a));
+    uint64_t now = clock_now(sim__clock_of(a));
     const struct kernel_loan *loan = &a->loans[op->ino % LOANS_MAX];
     bool has_attr = op->ino == loan->attr.ino && now < loan->attr_until;
     if (op->code == KV_GETATTR && has_attr) {
@@ -109,7 +103,7 @@ static void schedule(struct thread *t)
     struct world *w = t->actor->world;
     bool rests = prng_chance(&w->rng, t->actor->config.bytes ? w->rest_percent : 10 * w->rest_percent);
     if (sim__is_watched(w)) rests = prng_below(&w->rng, sim__is_watcher(t->actor) ? LOOK_CALLS : 30 * LOOK_CALLS) == 0;
-    struct clock *clock = clock_of(t->actor);
+    struct clock *clock = sim__clock_of(t->actor);
     clock_arm(clock, &t->timer, clock_now(clock) + 1 + prng_below(&w->rng, rests ? REST_NS : THINK_NS));
 }
 
@@ -131,6 +125,7 @@ static void on_done(struct kv_call *call, const struct kv_reply *reply)
     if (a->state == ACTOR_ENDING) return;
     struct cache_stats stats = cache_stats(a->cache);
     t->busy = false;
+    t->gate.locked = 0;
     event->returned = sim__tick(a->world);
     /* The entry of a change must have an earlier tick than its reply. */
     check(!call->seq || reply->status < 0 || reply->index < a->world->applied.n / sizeof(uint64_t));
@@ -197,12 +192,36 @@ static void try_upgrade(struct actor *a)
     add_cache_stats(a);
     cache_free(a->cache);
     a->config.lacks_passages = false;
-    a->cache = cache_new(clock_of(a), a->client, &a->config);
+    a->cache = cache_new(sim__clock_of(a), a->client, &a->config);
     cache_unpause(a->cache);
     a->life = ++a->world->lives;
     a->local_changes = 0;
     a->state = ACTOR_RUNNING;
     a->world->sums->upgrades++;
+}
+
+static void use_kernel_or_send(struct thread *t)
+{
+    struct actor *a = t->actor;
+    struct world *w = a->world;
+    struct event *event = &w->events[t->event];
+    t->busy = !kernel_answers(a, &t->call.op, event);
+    if (!t->busy) {
+        event->returned = sim__tick(w);
+        event->losses = cache_stats(a->cache).losses;
+        w->sums->kernel_hits++;
+        schedule(t);
+        return;
+    }
+    if (a->config.bytes) begin_request(t);
+    if (w->faults && prng_below(&w->rng, 300) == 0) schedule(t);
+    (t->call.op.code ? cache_call : cache_sync)(a->cache, &t->call);
+}
+
+static uint64_t directory_of(const struct kv_op *op)
+{
+    struct loans_name names[2];
+    return changed_names(op, names) || op->code == KV_LOOKUP ? names[0].dir : 0;
 }
 
 static void on_turn(struct timer *timer)
@@ -218,22 +237,13 @@ static void on_turn(struct timer *timer)
     if (w->finishing) return;
     if (a->state == ACTOR_UPGRADING) try_upgrade(a);
     if (w->solo && a != w->actors && !w->solo_injured) {
-        clock_arm(clock_of(a), timer, clock_now(clock_of(a)) + prng_below(&w->rng, REST_NS));
+        clock_arm(sim__clock_of(a), timer, clock_now(sim__clock_of(a)) + prng_below(&w->rng, REST_NS));
         return;
     }
     t->call = (struct kv_call){.op = sim__draw_op(a), .done = on_done, .arg = t};
-    struct event *event = record(t);
-    if (kernel_answers(a, &t->call.op, event)) {
-        event->returned = sim__tick(w);
-        event->losses = cache_stats(a->cache).losses;
-        w->sums->kernel_hits++;
-        schedule(t);
-        return;
-    }
+    record(t);
     t->busy = true;
-    if (a->config.bytes) begin_request(t);
-    if (w->faults && prng_below(&w->rng, 300) == 0) schedule(t);
-    (t->call.op.code ? cache_call : cache_sync)(a->cache, &t->call);
+    sim__enter_directory(t, directory_of(&t->call.op), use_kernel_or_send);
 }
 
 /* ---- lifetime ---- */
@@ -252,7 +262,7 @@ void sim__actor_start(struct actor *a)
     if (!sim_alive(c->world, a->proc)) sim_start(c->world, a->proc);
     a->life = ++w->lives;
     a->state = ACTOR_RUNNING;
-    a->next_write.ino = 0;
+    a->next_write.ino = a->next_displace.ino = 0;
     a->local_changes = a->top = a->scanned = 0;
     memset(a->loans, 0, sizeof a->loans);
     memset(a->names, 0, sizeof a->names);
@@ -263,11 +273,11 @@ void sim__actor_start(struct actor *a)
                                            .lost = on_lost,
                                            .shrunk = on_shrunk,
                                            .probe = on_probe,
-                                           .expire = on_expire};
+                                           .expire = sim__expire};
     a->config.trace = &c->trace;
-    a->client = kv_client_new(sim_net_door(c->net, a->proc), clock_of(a), &config);
+    a->client = kv_client_new(sim_net_door(c->net, a->proc), sim__clock_of(a), &config);
     if (prng_chance(&w->rng, 85)) kv_client_read_nearby(a->client, prng_chance(&w->rng, 70) ? 0 : SMALL_READ);
-    a->cache = cache_new(clock_of(a), a->client, &a->config);
+    a->cache = cache_new(sim__clock_of(a), a->client, &a->config);
     for (struct thread *t = a->threads; t < a->threads + w->nthreads; t++) {
         *t = (struct thread){.actor = a, .timer = {.fire = on_turn, .arg = t}};
         schedule(t);

@@ -140,6 +140,8 @@ static void save_epoch(struct checker *k, uint64_t epoch, struct opened opened)
 static void note_revocation(struct checker *k, const struct kv_op *op)
 {
     struct opened opened = find_epoch(k, op->off);
+    if (!k->world->faults)
+        sim_fail(k->world->cluster, "only a timer has ended a recall, in entry %llu", (unsigned long long)k->index);
     opened.revoked |= op->flags & KV_REVOKE_ALL;
     save_epoch(k, op->off, opened);
 }
@@ -249,7 +251,7 @@ static void on_outcome(void *arg, uint32_t pos, enum kv__outcome what, enum kv_c
         save_epoch(k, reply->off, (struct opened){.stream = reply->off, .session = record.session});
     if (code == KV_LEASE_RESUME) note_resumption(k, &op, record.session, reply->off);
     if (code == KV_LEASE_STREAM) add_chunk(k, &op);
-    if ((code >= KV_SESSION_OPEN && code != KV_VOLUME_CREATE) || code == KV_RELEASE) return;
+    if ((code >= KV_SESSION_OPEN && code != KV_VOLUME_CREATE && code != KV_DISPLACE) || code == KV_RELEASE) return;
     step.tick = applied_tick(k);
     if (omap_get(k->positions, number, &found)) step.event = &k->world->events[load_u64(found.p)];
     sim__entries_after_change(k, &op, step.event);
@@ -348,7 +350,7 @@ static uint64_t run_op(struct checker *k, struct kv_op op, const struct kv_lease
     k->store->fs.freed = 0;
     k->store->streamed = change;
     kv__history_open(&k->store->local.history, ++k->index);
-    kv__exec_unwatched(k->store, &op, index, entry, &reply);
+    (op.code == KV_DISPLACE ? kv__exec : kv__exec_unwatched)(k->store, &op, index, entry, &reply);
     kv__history_close(&k->store->local.history);
     if (op.code == KV_TXN || !kv__is_draft(op.code, &reply) || !k->store->fs.stamp)
         return sim__reply_digest(op.code, &reply);

@@ -18,7 +18,8 @@
 #define SIM_WATCHED_EVERY 3U
 
 /* From this seed on, the runs that follow such a multiple mostly walk paths, and change the permissions of directories.
- * Some of their mounts start without passages (cache/paths.h), and mounts are upgraded. */
+ * Some of their mounts start without passages (cache/paths.h), and mounts are upgraded. Without faults, they
+ * also model the locks of directories, and fail if only a timer ends a call's wait for lent names. */
 #define SIM_WALK_SEEDS 600000U
 
 /* What happened in some runs. */
@@ -31,7 +32,8 @@ struct sim_mount_sums {
     uint64_t lost_changes, reported_losses, rescued_files;
     uint64_t late_changes, late_in_new_session;
     uint64_t injured_watchers;
-    uint64_t passage_hits, injured_passers, older_mounts, upgrades;
+    uint64_t passage_hits, injured_passers, older_mounts, upgrades, displacements;
+    uint64_t expiries, stale_under_lock;
     uint64_t entry_wakes, expired_sessions;
 };
 

@@ -87,15 +87,33 @@ static void runs_with_walks(void **state)
         sim_report_begin(seed, NULL, "QFS_SEED=%llu QFS_TRACE=1 %s", seed, program_invocation_name);
         run_seed(seed);
     }
-    assert_true(seen.passage_hits && seen.local_changes && seen.injured_passers);
+    assert_true(seen.passage_hits && seen.local_changes && seen.injured_passers && seen.displacements);
     assert_true(seen.crashes && seen.pauses && seen.partitions && seen.older_mounts && seen.upgrades);
+}
+
+static void walks_without_faults_need_no_timer(void **state)
+{
+    if (getenv("QFS_SEED")) return;
+    seen = (struct sim_mount_sums){0};
+    for (unsigned i = 0; i < 12; i++) {
+        const unsigned long long seed = SIM_WALK_SEEDS + 1 + i * SIM_WATCHED_EVERY;
+        struct sim_swarm swarm;
+        sim_report_begin(seed, NULL, "QFS_ONLY=%s QFS_TRACE=1 %s", __func__, program_invocation_name);
+        sim_swarm_draw(seed, &(sim_fault_set){0}, 0, &swarm);
+        sim_mounts_run(&swarm, &sums, &seen);
+    }
+    assert_true(seen.passage_hits && seen.expiries && seen.stale_under_lock);
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(random_runs),           cmocka_unit_test(earlier_levels),
-                                       cmocka_unit_test(runs_with_entries),     cmocka_unit_test(runs_with_watchers),
-                                       cmocka_unit_test(runs_with_compression), cmocka_unit_test(runs_with_walks)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(random_runs),
+                                       cmocka_unit_test(earlier_levels),
+                                       cmocka_unit_test(runs_with_entries),
+                                       cmocka_unit_test(runs_with_watchers),
+                                       cmocka_unit_test(runs_with_compression),
+                                       cmocka_unit_test(runs_with_walks),
+                                       cmocka_unit_test(walks_without_faults_need_no_timer)};
     cmocka_set_test_filter(getenv("QFS_ONLY"));
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
