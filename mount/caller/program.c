@@ -50,9 +50,13 @@ static bool is_viewer_file(const char *path, const char *name)
     return is_viewer_name(name) || strstr(path, "/systemd/system-generators/");
 }
 
-static bool is_rm_file(const char *path, const char *name) { return strcmp(name, "rm") == 0; }
+/* These programs walk trees with the fts functions of Gnulib, and have no option that reports free space. */
+static bool is_walker_file(const char *path, const char *name)
+{
+    return text_word_position("rm find mv du grep chown chgrp", name) >= 0;
+}
 
-bool program__ignores_space(pid_t thread) { return runs_file(thread, is_rm_file); }
+bool program__ignores_space(pid_t thread) { return runs_file(thread, is_walker_file); }
 
 /* A child of systemd has its name in parentheses while it sets up a sandbox. */
 bool program__is_viewer(pid_t thread)

@@ -7,7 +7,7 @@
 
 /* A *viewer* is known to only test or display the attributes of a mount point, and never to store them. */
 bool program__is_viewer(pid_t thread);
-/* Whether it calls statfs(2) only for the type of the filesystem, as rm(1) does for each tree. */
+/* Whether it calls statfs(2) only for the type of the filesystem, as rm(1) and find(1) do for each tree. */
 bool program__ignores_space(pid_t thread);
 bool program__is_umount(pid_t thread);
 /* Whether it is ls(1) without an option that shows security labels. */
