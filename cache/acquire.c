@@ -146,7 +146,7 @@ static void apply_image(struct cache *c, const struct kv_lease_image *image)
         e->path.is_passed = e->level == KV_LEASE_EXCLUSIVE;
         break;
     case KV_IMAGE_CHANGED:
-        e->path.since = c->now;
+        cache__restart_path(&e->path, c->now);
         if (e->path.passage) update_passage(c, e, image);
         /* The replica is ahead of the image if later changes are still in the stream. */
         if (e->level != KV_LEASE_NONE && !cache__dirty(c, e)) install(c, e, image);

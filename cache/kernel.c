@@ -10,6 +10,7 @@
 #define QUIET_NS       NS_PER_S
 #define SETTLED_NS     (30 * NS_PER_S)
 #define SEARCH_LOOKUPS 8u  /* So many absent names within CACHE_KERNEL_NS mark a directory of a search path. */
+#define BUSY_LOOKUPS   64u
 #define NAMES_SHARE    16u /* of the memory limit */
 
 /* ---- names ---- */
@@ -64,8 +65,11 @@ static bool is_passable(const struct cache *c, uint64_t ino)
 }
 
 /* Where other clients are at work, they tend to move the directories that have just come into use. That makes a lent
- * name stale, and a call that holds its directory's lock would wait for the timeout. */
-static bool is_established(const struct cache *c, const struct entry *e) { return c->now - e->path.since >= QUIET_NS; }
+ * name stale, and a call that holds its directory's lock may wait for the timeout. Many lookups outweigh that risk. */
+static bool is_established(const struct cache *c, const struct entry *e)
+{
+    return c->now - e->path.since >= QUIET_NS || e->path.lookups >= BUSY_LOOKUPS;
+}
 
 static bool protects_owner(const struct cache *c, uint64_t ino)
 {
@@ -101,6 +105,8 @@ static bool is_settled(const struct cache *c, const struct entry *dir)
  * gain nothing from a long loan, because its attributes time out. */
 uint64_t cache_lend_name(struct cache *c, struct loans_name at, const struct fs_attr *attr, int32_t thread)
 {
+    struct entry *found = attr && S_ISDIR(attr->mode) ? cache__find(c, attr->ino) : NULL;
+    if (found) found->path.lookups += found->path.lookups < BUSY_LOOKUPS;
     struct entry *dir = lender_of(c, at, attr);
     struct loans_offer offer = {
         .at = at, .thread = thread, .subdirectory = attr && S_ISDIR(attr->mode) ? attr->ino : 0};

@@ -202,7 +202,7 @@ static void note_names(const struct footprint *f, const struct kv_op *op)
     for (unsigned i = 0; i < f->n; i++) {
         if (f->access[i] != KV_ACCESS_MOVE) continue;
         cache__unname(c, f->entry[i]);
-        f->entry[i]->path.since = c->now;
+        cache__restart_path(&f->entry[i]->path, c->now);
         bool exists = fs_getattr(c->fs, f->entry[i]->ino, &attr) == 0;
         f->entry[i]->unlinked = !exists || attr.nlink == 0;
         if (!exists) loans_removed(c->kernel.names, f->entry[i]->ino);

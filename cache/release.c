@@ -34,7 +34,7 @@ static void set_held(struct cache *c, struct entry *e, enum kv_lease held)
 static void set_level(struct cache *c, struct entry *e, enum kv_lease level)
 {
     if (level < KV_LEASE_EXCLUSIVE) e->path.is_new = e->path.is_passed = false;
-    if (!cache__has_lease(e)) e->path.since = c->now;
+    if (!cache__has_lease(e)) cache__restart_path(&e->path, c->now);
     e->level = level;
 }
 

@@ -276,6 +276,19 @@ static void a_lent_name_outlasts_other_changes_but_not_its_own(void **state)
     rig_stop(&rig);
 }
 
+static void a_name_that_is_used_all_the_time_is_lent_within_its_first_second(void **state)
+{
+    start_busy();
+    rig.b.borrows_names = true;
+    const uint64_t start = sim_ms(rig.cluster);
+    unsigned walks = 0;
+    do walk();
+    while (++walks < FILES && !rig.b.name_lent_ns);
+    assert_int_equal(sim_ms(rig.cluster), start);
+    assert_in_range(walks, FILES / 10, FILES / 2);
+    rig_stop(&rig);
+}
+
 /* Its calls hold the directory's lock, so each recall of a lent subdirectory would make one wait for the timeout. */
 static void a_mount_that_changes_a_busy_directory_borrows_no_name_there(void **state)
 {
@@ -345,6 +358,7 @@ int main(void)
         cmocka_unit_test(an_unused_passage_is_returned),
         cmocka_unit_test(a_quiet_directory_is_soon_leased_again),
         cmocka_unit_test(a_lent_name_outlasts_other_changes_but_not_its_own),
+        cmocka_unit_test(a_name_that_is_used_all_the_time_is_lent_within_its_first_second),
         cmocka_unit_test(a_mount_that_changes_a_busy_directory_borrows_no_name_there),
         cmocka_unit_test(a_mount_that_changes_a_large_directory_never_pauses_there),
         cmocka_unit_test(a_cluster_that_becomes_a_standby_ends_all_passages),
