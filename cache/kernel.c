@@ -7,10 +7,10 @@
 #include <sys/stat.h>
 
 #define LOAN_NS        (CACHE_KERNEL_NS + 900 * NS_PER_MS)
+#define BUSY_LOOKUPS   64u
 #define QUIET_NS       NS_PER_S
 #define SETTLED_NS     (30 * NS_PER_S)
 #define SEARCH_LOOKUPS 8u  /* So many absent names within CACHE_KERNEL_NS mark a directory of a search path. */
-#define BUSY_LOOKUPS   64u
 #define NAMES_SHARE    16u /* of the memory limit */
 
 /* ---- names ---- */

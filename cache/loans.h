@@ -19,9 +19,9 @@
  * that lock. Failing that, a call waits only for names that were installed before it, or within LOANS_PAUSE_NS.
  *
  * A change checks the permissions again under the lock that an expiry needs. It has looked its names up by then, so
- * the gate lets it pass. If the mount cannot recognize that check, the call waits for a timeout. The mount's own changes
- * therefore make no name stale: the kernel corrects the names itself. It sleeps before that only to set up the inode of
- * a new name, so any other sleep is a receipt for a change. */
+ * the gate lets it pass. If the mount cannot recognize that check, the call waits for a timeout. The mount's own
+ * changes therefore make no name stale: the kernel corrects the names itself. It sleeps before that only to set up the
+ * inode of a new name, so any other sleep is a receipt for a change. */
 #ifndef QFS_CACHE_LOANS_H
 #define QFS_CACHE_LOANS_H
 
