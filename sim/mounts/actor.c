@@ -131,6 +131,7 @@ static void on_done(struct kv_call *call, const struct kv_reply *reply)
     check(!call->seq || reply->status < 0 || reply->index < a->world->applied.n / sizeof(uint64_t));
     event->returned_ms = sim_ms(a->world->cluster);
     event->status = reply->status;
+    sim__check_duration(a, event);
     event->walks = cache_is_walk(&call->op);
     event->digest = code ? (event->walks ? sim__walk_digest : sim__reply_digest)(code, reply) : 0;
     a->world->sums->passage_hits += event->walks && !reply->index && cache_has_passage(a->cache, reply->attr.ino);

@@ -1,10 +1,12 @@
 /* gate.c - models the kernel's permission checks, the locks of directories and the expiry of names (cache/loans.h).
  *
- * Only the runs that walk paths without faults use it. No call of such a run may wait until a lent name times out. */
+ * Only the runs that walk paths without faults use it. No call of such a run may wait until a lent name or
+ * a recall times out. */
 #include "sim/mounts/world.h"
 
-#define POLL_NS   (NS_PER_MS / 2)
-#define LOOKUP_NS (4 * NS_PER_MS) /* A change looks its names up between taking the lock and checking permissions. */
+#define POLL_NS           (NS_PER_MS / 2)
+#define LOOKUP_NS         (4 * NS_PER_MS) /* A change looks its names up between taking the lock and checking permissions. */
+#define RECALL_TIMEOUT_MS 2700u           /* the shortest one, for a silent mount */
 
 static bool is_modelled(const struct actor *a) { return sim__is_walked(a->world) && !a->world->faults; }
 
@@ -96,4 +98,10 @@ void sim__enter_directory(struct thread *t, uint64_t dir, void (*resume)(struct 
     if (!dir || !is_modelled(t->actor) || !t->actor->config.bytes) return resume(t);
     t->gate = (struct kernel_gate){.dir = dir, .resume = resume, .timer = {.fire = step, .arg = t}};
     begin_check(t, 1);
+}
+
+void sim__check_duration(const struct actor *a, const struct event *call)
+{
+    if (is_modelled(a) && call->returned_ms - call->invoked_ms >= RECALL_TIMEOUT_MS)
+        sim__reject(a->world, call, "a call without faults took as long as the timeout of a recall");
 }

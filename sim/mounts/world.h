@@ -147,9 +147,11 @@ void sim__actor_start(struct actor *a);
 void sim__actor_kill(struct actor *a);
 
 /* gate.c. The first is the cache's hook. The second calls resume() when the kernel would use or send the thread's call,
- * which looks up or changes a name in `dir`, or in none if that is 0. A change then holds t->gate.locked. */
+ * which looks up or changes a name in `dir`, or in none if that is 0. A change then holds t->gate.locked. The third
+ * takes each call that has returned. */
 bool sim__expire(void *actor, uint64_t dir, struct slice names, uint64_t ticket);
 void sim__enter_directory(struct thread *t, uint64_t dir, void (*resume)(struct thread *t));
+void sim__check_duration(const struct actor *a, const struct event *call);
 
 /* draw.c. The slices are valid until the next draw, except for file names, which are constants. Code 0 is a sync. */
 struct kv_op sim__draw_op(struct actor *a);
