@@ -2,6 +2,8 @@
  * calls and record the replies. */
 #include "sim/mounts/world.h"
 
+#include <stdlib.h>
+
 #include "sim/check/check_log.h"
 #include "sim/codec.h"
 
@@ -125,13 +127,12 @@ static void on_done(struct kv_call *call, const struct kv_reply *reply)
     if (a->state == ACTOR_ENDING) return;
     struct cache_stats stats = cache_stats(a->cache);
     t->busy = false;
-    t->gate.locked = 0;
     event->returned = sim__tick(a->world);
     /* The entry of a change must have an earlier tick than its reply. */
     check(!call->seq || reply->status < 0 || reply->index < a->world->applied.n / sizeof(uint64_t));
     event->returned_ms = sim_ms(a->world->cluster);
     event->status = reply->status;
-    sim__check_duration(a, event);
+    sim__leave_directory(t, event);
     event->walks = cache_is_walk(&call->op);
     event->digest = code ? (event->walks ? sim__walk_digest : sim__reply_digest)(code, reply) : 0;
     a->world->sums->passage_hits += event->walks && !reply->index && cache_has_passage(a->cache, reply->attr.ino);
@@ -261,9 +262,10 @@ void sim__actor_start(struct actor *a)
     config.stage_bytes = config.seed % 2; /* Half of the mounts stage even the smallest writes. */
     if (a->config.writeback) config.mount_mode = KV_MOUNT | KV_MOUNT_WRITEBACK;
     if (!sim_alive(c->world, a->proc)) sim_start(c->world, a->proc);
+    a->gate = sim__gate_new();
     a->life = ++w->lives;
     a->state = ACTOR_RUNNING;
-    a->next_write.ino = a->next_displace.ino = 0;
+    a->next.ino = 0;
     a->local_changes = a->top = a->scanned = 0;
     memset(a->loans, 0, sizeof a->loans);
     memset(a->names, 0, sizeof a->names);
@@ -299,4 +301,5 @@ void sim__actor_kill(struct actor *a)
     sim_kill(a->world->cluster->world, a->proc);
     cache_free(a->cache);
     kv_client_free(a->client);
+    free(a->gate);
 }

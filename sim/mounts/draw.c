@@ -253,8 +253,8 @@ static struct kv_op walk_op(struct actor *a)
 /* A rollback or an import removes or replaces the file that it has just examined. */
 static struct kv_op displace_op(struct actor *a)
 {
-    struct kv_op op = a->next_displace;
-    a->next_displace.ino = 0;
+    struct kv_op op = a->next;
+    a->next.ino = 0;
     op.ino2 = chance(a, 50) ? some_of(a, a->files) : 0;
     op.name2 = slice_str("temporary");
     return op;
@@ -276,13 +276,13 @@ struct kv_op sim__draw_op(struct actor *a)
                               .name = slice_str(TOP_NAME),
                               .mode = S_IFDIR};
     }
-    if (a->next_displace.ino) return displace_op(a);
+    if (a->next.ino && a->next.code == KV_DISPLACE) return displace_op(a);
     if (a->config.bytes == 0 && a->world->top == TOP_ENTRIES && chance(a, 85)) return entry_op(a);
     if (a->config.bytes == 0 && chance(a, 70)) return key_op(a);
     if (sim__is_walked(a->world) && chance(a, 85))
         return !change ? walk_op(a) : chance(a, 8) ? rights_change(a) : name_op(a, true);
-    struct kv_op write = a->next_write;
-    a->next_write.ino = 0;
+    struct kv_op write = a->next;
+    a->next.ino = 0;
     if (write.ino && change) {
         write.data = some_data(a);
         return write;
@@ -311,11 +311,11 @@ void sim__learn(struct actor *a, const struct kv_op *op, const struct kv_reply *
     a->world->sums->displacements += op->code == KV_DISPLACE;
     bool finds_file = (op->code == KV_LOOKUP || op->code == KV_CREATE) && S_ISREG(reply->attr.mode);
     if (finds_file && !a->config.bytes && sim__is_walked(a->world) && a->world->cluster->opt.node.level >= LEVEL_0_5)
-        a->next_displace = (struct kv_op){
+        a->next = (struct kv_op){
             .code = KV_DISPLACE, .ino = op->ino, .name = op->name, .off = reply->attr.ino, .off2 = reply->attr.version};
     uint64_t skipped = op->data.n % 4 == 3 ? 5 : 0; /* leaves a tiny hole, or old data */
     if (op->code == KV_WRITE)
-        a->next_write =
+        a->next =
             (struct kv_op){.code = KV_WRITE, .ino = op->ino, .off = op->off + op->data.n + skipped, .flags = op->flags};
     if (op->code == KV_READDIR && (op->ino == FS_ROOT_INO || op->ino == a->foreign)) learn_foreign(a, reply->data);
     if (op->code != KV_LOOKUP && op->code != KV_CREATE && op->code != KV_MKNOD) return;

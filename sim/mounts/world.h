@@ -6,12 +6,11 @@
 #include "kv/store/query.h"
 #include "sim/mounts/mounts.h"
 
-#define ACTORS_MAX   5u
-#define THREADS_MAX  3u
-#define KNOWN_MAX    12u
-#define LOANS_MAX    16u
-#define EXPIRIES_MAX 4u
-#define TOP_NAME     "shared" /* Actors change only what is below this directory. */
+#define ACTORS_MAX  5u
+#define THREADS_MAX 3u
+#define KNOWN_MAX   12u
+#define LOANS_MAX   16u
+#define TOP_NAME    "shared" /* Actors change only what is below this directory. */
 
 /* One call. Its times are ticks, which put all calls, replies and log entries into one order. */
 struct event {
@@ -34,16 +33,6 @@ struct event {
     bool excused;          /* Set by the checker: the call may have seen a change that was lost or applied late. */
 };
 
-/* A call on its way through the permission checks of a directory. */
-struct thread;
-struct kernel_gate {
-    uint64_t dir, locked; /* locked: the same directory once the call has its lock, and otherwise 0 */
-    bool has_walked;
-    struct loans_wait wait;
-    struct timer timer;
-    void (*resume)(struct thread *t);
-};
-
 struct thread {
     struct actor *actor;
     struct timer timer;
@@ -51,7 +40,6 @@ struct thread {
     size_t event;
     bool busy;
     struct loans_change change;
-    struct kernel_gate gate;
 };
 
 /* A model of the kernel's cache. */
@@ -66,12 +54,6 @@ struct kernel_name {
     uint64_t until;
 };
 
-struct kernel_expiry {
-    uint64_t dir, ticket; /* ticket 0: none is in flight */
-    bool slots[LOANS_MAX];
-    struct timer timer;
-};
-
 /* A mount, or a client without a cache. */
 struct actor {
     struct world *world;
@@ -83,14 +65,13 @@ struct actor {
     struct thread threads[THREADS_MAX];
     struct kernel_loan loans[LOANS_MAX];
     struct kernel_name names[LOANS_MAX];
-    struct kernel_expiry expiries[EXPIRIES_MAX];
+    struct kernel_gate *gate;
     uint64_t dirs[KNOWN_MAX], files[KNOWN_MAX];
     uint64_t top, foreign; /* foreign: an inode of the swarm's workload */
     uint32_t change_percent;
     uint64_t scanned; /* the directory that it is working through, or 0 */
     unsigned scan_step;
-    struct kv_op next_write;    /* continues its last write; without data */
-    struct kv_op next_displace; /* of the file that it has looked up last */
+    struct kv_op next; /* continues its last write, without data, or displaces the file that it has just found */
     enum { ACTOR_RUNNING, ACTOR_UPGRADING, ACTOR_ENDING } state;
     struct sim_event recovery;
 };
@@ -146,12 +127,13 @@ uint64_t sim__tick(struct world *w);
 void sim__actor_start(struct actor *a);
 void sim__actor_kill(struct actor *a);
 
-/* gate.c. The first is the cache's hook. The second calls resume() when the kernel would use or send the thread's call,
- * which looks up or changes a name in `dir`, or in none if that is 0. A change then holds t->gate.locked. The third
- * takes each call that has returned. */
+/* gate.c. The caller frees the result of the first, and the second is the cache's hook. */
+struct kernel_gate *sim__gate_new(void);
 bool sim__expire(void *actor, uint64_t dir, struct slice names, uint64_t ticket);
+/* Calls resume() when the kernel would use or send the thread's call, which looks up or changes a name in `dir`, or in
+ * none if that is 0. A change holds the directory's lock until sim__leave_directory(), which follows each reply. */
 void sim__enter_directory(struct thread *t, uint64_t dir, void (*resume)(struct thread *t));
-void sim__check_duration(const struct actor *a, const struct event *call);
+void sim__leave_directory(struct thread *t, const struct event *call);
 
 /* draw.c. The slices are valid until the next draw, except for file names, which are constants. Code 0 is a sync. */
 struct kv_op sim__draw_op(struct actor *a);
