@@ -6,7 +6,8 @@ endforeach
 foreach name : ['raft', 'cluster', 'damage', 'space', 'linear', 'member', 'cow', 'scrub', 'scale', 'levels', 'bands', 'thin',
   'rollback', 'columns']
   test('sim-' + name, executable('test_sim_' + name, 'test_sim_' + name + '.c', dependencies: [sim_cluster_dep, cmocka]),
-    suite: {'space': ['sim', 'slow'], 'damage': ['optimized', 'slow'], 'cluster': 'heavy'}.get(name, 'unit'), timeout: 600)
+    suite: {'space': ['sim', 'slow'], 'damage': ['optimized', 'slow'], 'cluster': 'heavy', 'thin': 'heavy'}.get(name, 'unit'),
+    timeout: 600)
 endforeach
 
 test('sim-lone', executable('test_sim_lone', 'test_sim_lone.c', dependencies: [sim_cluster_dep, cmocka]),
@@ -23,7 +24,7 @@ test('sim-rebuild', executable('test_sim_rebuild', 'test_sim_rebuild.c', depende
 foreach name : ['locks', 'lock_faults']
   test('sim-' + name.replace('_', '-'),
     executable('test_sim_' + name, 'test_sim_' + name + '.c', 'lock_rig.c', dependencies: [sim_cluster_dep, cmocka]),
-    suite: 'unit', timeout: 600)
+    suite: name == 'lock_faults' ? 'heavy' : 'unit', timeout: 600)
 endforeach
 
 test('sim-cache', executable('test_sim_cache', 'test_sim_cache.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
@@ -64,7 +65,7 @@ test('sim-volumes', executable('test_sim_volumes', 'test_sim_volumes.c', 'cache_
 test('sim-entries', executable('test_sim_entries', 'test_sim_entries.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
   suite: 'optimized', timeout: 600)
 test('sim-quotas', executable('test_sim_quotas', 'test_sim_quotas.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
-  suite: 'unit', timeout: 600)
+  suite: 'heavy', timeout: 600)
 test('sim-memory', executable('test_sim_memory', 'test_sim_memory.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
   suite: 'heavy', timeout: 600)
 test('sim-loans', executable('test_sim_loans', 'test_sim_loans.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
