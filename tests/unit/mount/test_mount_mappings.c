@@ -2,8 +2,11 @@
  */
 #include "helper.h"
 
+#include <sched.h>
 #include <sys/file.h>
 #include <sys/mman.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
 
 enum { PAGE = 4096, WHOLE = -1 };
 
@@ -81,6 +84,38 @@ static void test_lock_file_protects_the_mapping(void **state)
     ok(b.lock_fd = open(on(1, "lock"), O_RDWR));
     lock(&a, F_WRLCK, WHOLE);
     pass_on(F_UNLCK);
+}
+
+/* It stays until the socket is closed, because its exit would write the page back. */
+static void store_as_daemon(int socket)
+{
+    const pid_t middle = getpid();
+    if (fork()) _exit(0);
+    while (getppid() == middle) sched_yield();
+    char stored = (char)(flock(a.lock_fd, LOCK_EX) == 0);
+    a.page[0] = 'a';
+    flock(a.lock_fd, LOCK_UN);
+    _exit(write(socket, &stored, 1) != 1 || read(socket, &stored, 1) != 0);
+}
+
+static void test_lock_file_protects_a_mapping_after_a_double_fork(void **state)
+{
+    int sockets[2];
+    char stored = 0;
+    ok(a.lock_fd = open(on(0, "daemon"), O_RDWR | O_CREAT, 0600));
+    ok(b.lock_fd = open(on(1, "daemon"), O_RDWR));
+    ok(socketpair(AF_UNIX, SOCK_STREAM, 0, sockets));
+    const pid_t child = fork();
+    close(sockets[child != 0]);
+    if (!child) store_as_daemon(sockets[1]);
+    ok(waitpid(child, NULL, 0));
+    assert_true(read(sockets[0], &stored, 1) == 1 && stored);
+    ok(flock(b.lock_fd, LOCK_EX));
+    const char seen = b.page[0];
+    ok(shutdown(sockets[0], SHUT_WR));
+    assert_int_equal(read(sockets[0], &stored, 1), 0);
+    close(sockets[0]);
+    assert_int_equal(seen, 'a');
 }
 
 static void test_removing_a_lock_file_writes_pages_back(void **state)
@@ -234,6 +269,7 @@ int main(void)
         mapped_test(test_recall_writes_pages_back),
         mapped_test(test_downgrade_writes_pages_back),
         mapped_test(test_lock_file_protects_the_mapping),
+        mapped_test(test_lock_file_protects_a_mapping_after_a_double_fork),
         mapped_test(test_removing_a_lock_file_writes_pages_back),
         mapped_test(test_lock_file_protects_a_file_that_is_also_locked),
         mapped_test(test_two_lock_files_share_a_page),
