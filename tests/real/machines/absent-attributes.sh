@@ -75,7 +75,7 @@ for kind in "${KINDS[@]}"; do
     prints "" "os.chmod('$kind-own', os.stat('$kind-own').st_mode | 0o020)"
     prints "" "shutil.copystat('$from', '$kind/python')"
     prints "'file'" "os.path.isdir('$from') and print(list(os.walk('$from')))"
-    prints "user.new" "print(os.listxattr('$from'))"
+    prints "trusted.new" "print(os.listxattr('$from'))"
 done
 sleep "$(deadline 3)"
 
@@ -84,7 +84,7 @@ cat {whole,point-*,blind-*,unknown-*}.pid | xargs kill -STOP
 up --nodes 1
 chgrp 1500 "$M"/*
 chmod 2750 "$M"/*
-setfattr -n user.new -v 1 "$M"/*
+setfattr -n trusted.new -v 1 "$M"/* # Before Linux 6.6, the copies could get no user attribute on a tmpfs.
 touch -d @1000000000 "$M"/*
 sync "$M"
 cat {whole,point-*,blind-*,unknown-*}.pid | xargs kill -CONT
