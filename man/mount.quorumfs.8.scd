@@ -237,7 +237,7 @@ loses them, and is fenced, in these cases:
 
 - Its session has expired.
 - It had more than about 70,000 locks.
-- Write-back changes, or refused pages of a mapping, may have been lost.
+- Write-back changes, refused pages of a mapping, or pages in flight under a lock may have been lost.
 
 Stores to a mapping under a lock are lost if another mount has changed the file since the pages were loaded. The log
 then names the file, and its descriptors return EIO.

@@ -41,6 +41,7 @@ struct slot {
     union {
         uint32_t pid;         /* of a holder */
         uint32_t owner_index; /* of a range: its SLOT_LOCK_OWNER */
+        uint32_t page_writes; /* of a mapping: those in flight */
         struct {
             uint8_t named;     /* a bit for the kv_lock_database of each name, or 0 while no name is known */
             uint8_t attempted; /* for kv_lock_call.follows_attempt */
@@ -89,6 +90,9 @@ void mount__ledger_changed(struct ledger *l, enum slot_kind kind, uint64_t targe
 /* Frees the slot of a file, but keeps its last change on record. */
 void mount__slot_close(struct ledger *l, uint64_t id);
 void mount__ledger_committed(struct ledger *l, uint64_t change);
+/* After a crash: gives each SLOT_MAPPING that had a page write in flight the mark of kept pages. The kernel does not
+ * repeat such a write, so the crashed process had the only copy of its stores. */
+void mount__ledger_mark_page_writes(struct ledger *l);
 /* Returns NULL if the slot has been freed. */
 struct slot *mount__slot_find(const struct ledger *l, uint64_t id);
 /* The offset of the saved state in the file. */

@@ -28,6 +28,8 @@ void mount__end(struct request *r)
     bool resolved = !list_empty(&r->resolving);
     list_remove(&r->resolving);
     if (r->lookup_slot) mount__slot_free(&m->ledger, r->lookup_slot);
+    struct slot *mapping = r->mapping_slot ? mount__slot_find(&m->ledger, r->mapping_slot) : NULL;
+    if (mapping) mapping->page_writes--;
     buf_free(&r->dentry[0]);
     buf_free(&r->dentry[1]);
     buf_free(&r->data);

@@ -108,6 +108,7 @@ struct request {
     bool overtaken;            /* a CREATE for which a release did not wait */
     bool renamed;              /* a LOOKUP during which this mount has moved or replaced the name */
     uint64_t lookup_slot;      /* of a LOOKUP that mount__nested_watch() has recorded */
+    uint64_t mapping_slot;     /* that counts this request among its page_writes */
     uint64_t resolve_serial;   /* its place in mount.resolving */
     uint64_t unsure;           /* mount.unsure when an OPEN asked whether the session is open */
     uint64_t shrinks;          /* node->pages.shrinks before `attr` was fetched */

@@ -247,6 +247,9 @@ static void finish_part(struct request *r, const struct kv_reply *reply)
 
 void mount__mapped_write_back(struct request *r, struct slice data)
 {
+    const struct mapping *f = mount__mapping_find(r->m, r->node->ino);
+    r->mapping_slot = f ? f->slot : 0;
+    if (r->mapping_slot) mount__slot(&r->m->ledger, r->mapping_slot)->page_writes++;
     put_bytes(&r->data, data);
     r->overwrite.written_to = r->off;
     if (!mount__mappings_accept_write(r->m, r->node->ino))

@@ -600,6 +600,7 @@ static void adopt_opener(struct mount *m, uint64_t slot)
     if (record->lock_use) note_exclusive_lock(m, h, (pid_t)record->pid);
 }
 
+/* A program must not continue on a mapping from which the crash may have taken stores. */
 void mount__mappings_take_over(struct mount *m, bool crashed)
 {
     for (uint32_t i = 0; i < m->ledger.count; i++)
@@ -615,7 +616,9 @@ void mount__mappings_take_over(struct mount *m, bool crashed)
     list_for_each(l, &m->handles)
     {
         const struct handle *h = container_of(l, struct handle, link);
-        if (mount__mapping_find(m, h->node->ino)) add_opener(m, get_for(m, h), identify_opener(m, h, 0));
+        const struct mapping *f = mount__mapping_find(m, h->node->ino);
+        if (f && f->crashed && mount__slot(&m->ledger, h->id)->lost_changes) record_of(m, f)->fenced = true;
+        if (f) add_opener(m, get_for(m, h), identify_opener(m, h, 0));
     }
     list_for_each(l, &m->locks.mappings->files) consider_earlier_locks(m, mapping_of(l));
 }

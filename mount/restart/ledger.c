@@ -1,8 +1,10 @@
 /* ledger.c - the memory file that outlives the mount process. See restart.h and ledger.h. */
 #include "mount/ledger.h"
+#include "cache/cache.h"
 #include "util/fatal.h"
 
 #include <fcntl.h>
+#include <linux/fuse.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <sys/mman.h>
@@ -114,6 +116,29 @@ void mount__slot_close(struct ledger *l, uint64_t id)
     const struct slot *file = mount__slot(l, id);
     mount__ledger_changed(l, SLOT_CLOSED, file->target, file->change);
     mount__slot_free(l, id);
+}
+
+/* Returns the file of the page write that the crashed process was dispatching, or 0. */
+static uint64_t dispatched_page_write(const struct ledger *l)
+{
+    struct fuse_in_header header;
+    uint32_t flags;
+    enum { FLAGS_AT = sizeof header + offsetof(struct fuse_write_in, write_flags) };
+    _Static_assert(FLAGS_AT + sizeof flags <= sizeof l->head->request, "the ledger has the flags of a write");
+    memcpy(&header, l->head->request, sizeof header);
+    memcpy(&flags, l->head->request + FLAGS_AT, sizeof flags);
+    return header.opcode == FUSE_WRITE && flags & FUSE_WRITE_CACHE ? header.nodeid : 0;
+}
+
+void mount__ledger_mark_page_writes(struct ledger *l)
+{
+    const uint64_t dispatched = dispatched_page_write(l);
+    for (uint32_t i = 0; i < l->count; i++) {
+        const struct slot s = l->slots[i];
+        if (s.kind != SLOT_MAPPING || (!s.page_writes && s.target != dispatched)) continue;
+        mount__slot_new(l, (struct slot){.kind = SLOT_MARK, .mark = CACHE_MARK_KEPT, .target = s.target}, NULL);
+        l->slots[i].page_writes = 0;
+    }
 }
 
 void mount__ledger_committed(struct ledger *l, uint64_t change)

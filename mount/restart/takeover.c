@@ -49,10 +49,11 @@ static bool lose_changes(struct mount *m)
 
 static bool marks_kept_pages(const struct slot *s) { return s->kind == SLOT_MARK && s->mark == CACHE_MARK_KEPT; }
 
-/* Returns whether the predecessor had kept pages. */
+/* Returns whether the predecessor had kept pages, or was writing pages that a lock protects. */
 static bool lose_kept_pages(struct mount *m)
 {
     bool lost = false;
+    mount__ledger_mark_page_writes(&m->ledger);
     for (uint32_t i = 0; i < m->ledger.count; i++) {
         if (!marks_kept_pages(&m->ledger.slots[i])) continue;
         uint64_t ino = m->ledger.slots[i].target;

@@ -5,8 +5,11 @@
 # shellcheck source=tests/real/lib/lib.sh
 . "$TOP/tests/real/lib/lib.sh"
 up --nodes 1
-mkdir "$WORK/first"
-mount_at -o cache=16M --pidfile "$WORK/first.pid" --log "$WORK/first.log" "$D" "$WORK/first"
 cd "$TOP/tests/real/locks"
-# shellcheck disable=SC2086
-QUORUMFS_CLUSTER=$D FIRST=$WORK/first SECOND=$M python3 -m unittest -v ${QFS_ONLY:-mappings}
+# Each class gets its own mount, because a mount is restarted only ten times within a minute.
+for tests in ${QFS_ONLY:-mappings.Mappings mappings.PagesInFlight}; do
+    first=$WORK/${tests##*.}
+    mkdir "$first"
+    mount_at -o cache=16M --pidfile "$first.pid" --log "$first.log" "$D" "$first"
+    QUORUMFS_CLUSTER=$D FIRST=$first SECOND=$M python3 -m unittest -v "$tests"
+done

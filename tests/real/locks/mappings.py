@@ -1,10 +1,13 @@
 """Mappings under locks on the mounts FIRST and SECOND. FIRST.pid and FIRST.log belong to the first. No test calls msync
 to pass stores on."""
+import contextlib
 import ctypes
 import json
 import mmap
 import os
+import re
 import signal
+import tempfile
 import threading
 import time
 import unittest
@@ -25,12 +28,29 @@ def load(at, length, view=0):
     return views[view][at:at + length]
 
 
+def is_unreadable():
+    """Unlike a load, write(2) reports a failed page fault without a signal."""
+    with tempfile.TemporaryFile(buffering=0) as file, contextlib.suppress(OSError):
+        return not file.write(memoryview(views[0])[:1])
+    return True
+
+
+def load_and_exit():
+    load(0, 1)
+    os._exit(0)
+
+
 def store(at, data, step=1):
     views[0][at:at + len(data) * step:step] = data
 
 
 def sync():
     views[0].flush()
+
+
+def begin_write_back(fd):
+    without_waiting = 2
+    assert ctypes.CDLL(None).sync_file_range(fd, ctypes.c_int64(0), ctypes.c_int64(0), without_waiting) == 0
 
 
 def count():
@@ -135,11 +155,25 @@ def first_pid():
     return int(Path(FIRST + ".pid").read_text())
 
 
-def crash_first():
+def kill_first():
     old = first_pid()
     os.kill(old, signal.SIGKILL)
     until(lambda: Path(FIRST + ".pid").read_text().strip() not in ("", str(old)))
+
+
+def crash_first():
+    kill_first()
     os.statvfs(FIRST)
+
+
+@contextlib.contextmanager
+def frozen_node():
+    node = int(Path(os.environ["QUORUMFS_CLUSTER"], "n1/lock").read_text())
+    os.kill(node, signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        os.kill(node, signal.SIGCONT)
 
 
 class Mapper(Process):
@@ -151,13 +185,12 @@ class Mapper(Process):
         assert self.lock(*args) == "ok"
 
     def dies_of_access(self):
-        self.start(load, 0, 1)
-        self.start(os._exit, 0)
+        self.start(load_and_exit)
         self.child.join()
         return self.child.exitcode == -signal.SIGBUS
 
 
-class Mappings(unittest.TestCase):
+class MappingTest(unittest.TestCase):
     def setUp(self):
         self.addCleanup(kill_all)
         self.name = self.id().rpartition(".")[2]
@@ -181,6 +214,8 @@ class Mappings(unittest.TestCase):
     def contents(self, length):
         return Path(SECOND, self.name).read_bytes()[:length]
 
+
+class Mappings(MappingTest):
     def test_every_release_passes_stores_on(self):
         releases = {
             "unlock": lambda holder, kind: holder.take(kind, UNLOCK),
@@ -743,3 +778,26 @@ class Mappings(unittest.TestCase):
         self.evict_first(second)
         self.assertEqual(first.call(os.fsync, first.fd), "EIO")
         self.assertEqual(self.contents(3), b"new")
+
+
+class PagesInFlight(MappingTest):
+    def test_a_crash_during_a_page_write_stops_the_mapping(self):
+        for guard in "own", "separate":
+            for is_held in True, False:
+                with self.subTest(guard=guard, is_held=is_held):
+                    first = Mapper(self.create(f"-{guard}-{is_held}")[0])
+                    data = first.fd
+                    if guard == "separate":
+                        first.fd = first.open(self.create(f"-{is_held}.lock")[0])
+                    first.take("flock", WRITE)
+                    first.call(store, 0, b"new")
+                    if not is_held:
+                        first.take("flock", UNLOCK)
+                    self.logged += len(self.log())
+                    with frozen_node():
+                        first.call(begin_write_back, data)
+                        stats()  # The mount reads its requests in order.
+                        kill_first()
+                    until(lambda: re.search("the crash has lost|before the crash may be lost", self.log()))
+                    self.assertEqual(first.call(os.pread, data, 1, 0), "EIO")
+                    until(lambda: first.call(is_unreadable))

@@ -4,6 +4,7 @@
  * the other file had been unlinked. A write to "dir/damaged" had been rescued, and no fsync had reported that.
  * Releases 0.7.0 and 0.8.0 wrote versions 4 and 5, with tests/real/old/make-ledger.sh. */
 #include <fcntl.h>
+#include <linux/fuse.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -58,6 +59,30 @@ static void test_a_successor_sees_the_live_slots(void **state)
     }
     mount__ledger_close(&second);
     close(fd);
+}
+
+static unsigned count_marks_after_crash(uint32_t page_writes, uint64_t written_file, uint32_t write_flags)
+{
+    const struct {
+        struct fuse_in_header header;
+        struct fuse_write_in write;
+    } request = {{.opcode = FUSE_WRITE, .nodeid = written_file}, {.write_flags = write_flags}};
+    struct ledger l;
+    mount__ledger_open(&l, 0);
+    mount__slot_new(&l, (struct slot){.kind = SLOT_MAPPING, .target = 7, .page_writes = page_writes}, NULL);
+    memcpy(l.head->request, &request, sizeof l.head->request);
+    mount__ledger_mark_page_writes(&l);
+    const unsigned marks = count_slots(&l, SLOT_MARK);
+    mount__ledger_close(&l);
+    return marks;
+}
+
+static void test_a_crash_marks_the_mappings_with_page_writes(void **state)
+{
+    assert_int_equal(count_marks_after_crash(2, 8, 0), 1);
+    assert_int_equal(count_marks_after_crash(0, 7, FUSE_WRITE_CACHE), 1);
+    assert_int_equal(count_marks_after_crash(0, 7, 0), 0);
+    assert_int_equal(count_marks_after_crash(0, 8, FUSE_WRITE_CACHE), 0);
 }
 
 static void test_a_closed_file_stays_until_its_changes_are_committed(void **state)
@@ -186,6 +211,7 @@ int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_successor_sees_the_live_slots),
+        cmocka_unit_test(test_a_crash_marks_the_mappings_with_page_writes),
         cmocka_unit_test(test_a_closed_file_stays_until_its_changes_are_committed),
         cmocka_unit_test(test_a_newer_version_is_refused),
         cmocka_unit_test(test_every_version_loads),
