@@ -690,7 +690,7 @@ class Mappings(MappingTest):
         self.assertIsNone(first.call(os.fsync, first.fd))
 
     def test_a_crash_passes_stores_on_before_their_lock(self):
-        pages = 200
+        pages = (800 << 10) // PAGE  # With more, the kernel of a small guest begins to write them back by itself.
         first, second = self.pair(size=pages * PAGE)
         first.take("flock", WRITE)
         first.call(store, 0, b"x" * pages, PAGE)
