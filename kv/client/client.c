@@ -521,6 +521,13 @@ static void keep_fired(struct timer *t)
     kv__client_leave(c);
 }
 
+/* The leader frees a removed file only when it can ask every mount, so an idle mount does not stay away. */
+void kv__client_return_soon(struct kv_client *c)
+{
+    enum { RETURN_MS = 100 };
+    if (c->config.mount && c->session) clock_arm(c->clock, &c->keep, clock_now(c->clock) + RETURN_MS * NS_PER_MS);
+}
+
 static void kept(struct kv_call *call, const struct kv_reply *reply)
 {
     struct kv_client *c = call->arg;

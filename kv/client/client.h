@@ -159,6 +159,7 @@ void kv__client_pump(struct kv_client *c);                  /* sends what can be
 void kv__client_open_session(struct kv_client *c);
 void kv__client_unsent(struct kv_client *c);                /* the connection is gone: all in flight is unsent again */
 bool kv__client_wants(const struct kv_client *c);           /* does any call wait for an answer? */
+void kv__client_return_soon(struct kv_client *c);           /* after an idle connection has ended */
 void kv__client_reply(struct kv_client *c, uint8_t type, struct slice payload);
 void kv__client_finish(struct kv__ccall *q, const struct kv_reply *reply);     /* calls done() */
 void kv__client_enter(struct kv_client *c);

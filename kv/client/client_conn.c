@@ -131,7 +131,7 @@ static void next(struct kv_client *c, bool soon)
     drop(c);
     c->tries++;
     kv__waiting_disconnected(c);
-    if (!kv__client_wants(c)) return;
+    if (!kv__client_wants(c)) return kv__client_return_soon(c);
     if (soon) dial(c);
     else wait_and_dial(c);
 }

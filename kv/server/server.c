@@ -151,6 +151,7 @@ static void sm_role(void *arg, enum raft_role role, uint64_t term, uint64_t lead
     if (lost) {
         kv__propose_orphan(s);
         kv__watch_orphan(s);
+        kv__orphans_redirect(s);
         kv__locks_reset(s);
     }
     kv__admin_soon(s);

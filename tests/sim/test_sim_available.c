@@ -515,6 +515,28 @@ static void a_recorder_pauses_briefly(uint64_t seed)
     end();
 }
 
+/* The other mount makes no call, but each removed file waits for its release. */
+static void an_idle_mount_keeps_nothing_after_an_election(uint64_t seed)
+{
+    begin(seed, __func__, KV_COPIES_AUTO);
+    for (unsigned file = 0; file < w.empty / FILE_BYTES; file++) fill(create(name_of(file)), FILE_BYTES);
+    const unsigned former = (unsigned)sim_leader(w.c);
+    if (seed % 2) {
+        node_transfer(w.c->servers[former].kv->node, 0);
+    } else {
+        sim_server_end(w.c, former, SIM_KILLED);
+        sim_sleep(w.c, 2000);
+        sim_server_start(w.c, former);
+    }
+    sim_sleep(w.c, 2000);
+    REQUIRE(sim_leader(w.c) != (int)former);
+    for (unsigned file = 0; file < 8; file++) run(on_name(KV_UNLINK, name_of(file)));
+    const uint64_t offered = df();
+    REQUIRE(offered > 6 * FILE_BYTES);
+    fill(create("new"), offered);
+    end();
+}
+
 /* The snapshot frees a single segment, which is no more than the margin of a log that has been full. */
 static void a_small_snapshot_makes_space_at_once(uint64_t seed)
 {
@@ -715,6 +737,7 @@ SCENARIO(a_member_counts_until_it_is_given_up, 1)
 SCENARIO(a_restart_forgets_no_capacity, 1)
 SCENARIO(data_disks_count_through_restarts, 3)
 SCENARIO(a_recorder_pauses_briefly, 3)
+SCENARIO(an_idle_mount_keeps_nothing_after_an_election, 11)
 SCENARIO(a_small_snapshot_makes_space_at_once, 3)
 SCENARIO(writes_end_a_few_segments_beyond_zero, 2)
 SCENARIO(dead_data_is_used_before_snapshots, 1)
@@ -739,6 +762,7 @@ int main(void)
         cmocka_unit_test(test_a_restart_forgets_no_capacity),
         cmocka_unit_test(test_data_disks_count_through_restarts),
         cmocka_unit_test(test_a_recorder_pauses_briefly),
+        cmocka_unit_test(test_an_idle_mount_keeps_nothing_after_an_election),
         cmocka_unit_test(test_a_small_snapshot_makes_space_at_once),
         cmocka_unit_test(test_writes_end_a_few_segments_beyond_zero),
         cmocka_unit_test(test_dead_data_is_used_before_snapshots),

@@ -100,6 +100,15 @@ struct kv__orphans kv__orphans_count(const struct kv__conn *caller, uint64_t acc
     return orphans;
 }
 
+void kv__orphans_redirect(struct kv_server *s)
+{
+    list_for_each_safe(link, next, &s->conns)
+    {
+        struct kv__conn *c = container_of(link, struct kv__conn, link);
+        if (c->conn && c->mount_mode && c->releaser.primary && !c->away) kv__send_redirect(c, 0);
+    }
+}
+
 /* A failure must not close the connection here, because callers walk the list of connections. */
 void kv__orphans_prompt(struct kv__conn *c)
 {

@@ -31,6 +31,8 @@ void kv__orphans_note_call(struct kv__conn *c, const struct kv_op *op);
 /* Counts the unlinked files of one account, or all of them if `account` is 0. The caller is never silent. */
 struct kv__orphans kv__orphans_count(const struct kv__conn *caller, uint64_t account);
 void kv__orphans_ask(struct kv_server *s);
+/* Redirects the idle mounts after leadership was lost, so that the next leader can ask them. */
+void kv__orphans_redirect(struct kv_server *s);
 /* Sends KV_FRAME_RELEASE_NOW, and never closes the connection. */
 void kv__orphans_prompt(struct kv__conn *c);
 /* Returns true if a statfs should wait, because mounts are about to release a megabyte, by kv_removal_weight(). If it
