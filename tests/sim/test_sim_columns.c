@@ -536,7 +536,7 @@ static void random_codes(uint64_t seed)
 static void test_random_codes(void **state)
 {
     sim_seeds(1, 40, random_codes);
-    if (!getenv("QFS_SEED")) assert_true(sums.trims > 0 && sums.crashes > 0);
+    if (sim_seed_count(40) >= 4) assert_true(sums.trims > 0 && sums.crashes > 0);
 }
 
 #define SCENARIOS(X)                                                                                                   \
