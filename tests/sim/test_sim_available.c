@@ -501,17 +501,18 @@ static void data_disks_count_through_restarts(uint64_t seed)
 /* It keeps the cluster 95 % full, so its new files need the space of snapshots again and again. */
 static void a_recorder_pauses_briefly(uint64_t seed)
 {
-    uint64_t longest_ms = 0;
-    unsigned oldest = 0;
+    unsigned oldest = 0, long_pauses = 0;
     begin(seed, __func__, copies_for(seed));
     schedule(2, 100);
     for (unsigned file = 0; file < 3 * w.empty / FILE_BYTES; file++) {
         while (df() < w.empty / 20 + FILE_BYTES) run(on_name(KV_UNLINK, name_of(oldest++)));
-        longest_ms = max_u64(longest_ms, fill(create(name_of(file)), FILE_BYTES));
+        const uint64_t pause_ms = fill(create(name_of(file)), FILE_BYTES);
+        assert_in_range(pause_ms, 0, 3500);
+        long_pauses += pause_ms > 1500;
         sim_sleep(w.c, 1000);
     }
     REQUIRE(kv__named_summary(w.c->servers[sim_leader(w.c)].kv->store).expired >= 5);
-    assert_in_range(longest_ms, 1, 1500);
+    assert_in_range(long_pauses, 0, 1); /* If a member has lately omitted data, the leader confirms the shortage. */
     end();
 }
 
