@@ -42,8 +42,8 @@ PLAIN = [
     ("no leader", "", "", "[ $(ps -o pgid= $$) = $$ ] && echo leader; true"),
     ("default state", "", "", f"{STATUS}; yes | head -1"),
     ("signals", "env --ignore-signal=HUP,INT,USR1,TSTP,RTMIN --block-signal=USR2,ALRM", "env", None),
-    ("umask and limits", "umask 027; ulimit -Sn 333; ulimit -Hn 777; ulimit -c 0; nice -n 3", "",
-     "umask; cat /proc/self/limits; nice; touch $FILES/file"),
+    ("umask and limits", "umask 027; ulimit -Sn 333; ulimit -Hn 777; ulimit -c 0;", "",
+     "umask; cat /proc/self/limits; touch $FILES/file"),
     ("environment", "A='x  y' B=", "", "env | grep -E '^(A=|B=|QUORUMFS_CALLER)' | sort; pwd | grep -c case"),
     ("no_new_privs", "setpriv --no-new-privs", "", STATUS),
     ("setuid", "", NOBODY, f"{WORK}/root-id -u; id -un"),
@@ -156,6 +156,12 @@ class LikeFlock(unittest.TestCase):
                     wait_until(lambda: "late" in outcome(runner, code)[1])
                 return outcome(runner, code)
             self.compare(name, run)
+
+    def test_only_workers_change_the_nice_value(self):
+        for runner in RUNNERS:
+            code = subprocess.call(["bash", "-c", "nice -n 3 " + prepare(runner, "nice")], timeout=scaled(60))
+            value = min(os.nice(0) + 3 + 5 * (runner in ("each", "mapper")), 19)
+            self.assertEqual(outcome(runner, code)[:2], (0, f"{value}\n"), runner)
 
     def test_with_a_terminal(self):
         for name, script, keys in INTERACTIVE:
