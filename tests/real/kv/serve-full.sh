@@ -82,6 +82,12 @@ is_full() {
     done
     answers ' 500$' a PUT kv/probe --data-binary @value
 }
-fill_cluster() { until_ok 120 is_full; }
+# Compaction can return a little space after the first refusal.
+stays_full() {
+    local before
+    before=$(stat -c %s "$M/filler")
+    is_full && sleep 3 && is_full && [ "$(stat -c %s "$M/filler")" = "$before" ]
+}
+fill_cluster() { until_ok 120 stays_full; }
 delete_files() { rm "$M/filler"; }
 survives "full: delete keys, files or snapshots" fill_cluster delete_files
