@@ -717,7 +717,11 @@ class Mappings(MappingTest):
         self.assertEqual(third.call(load, 0, 2 << 20), b"x" * (2 << 20))
 
     def test_a_crash_never_undoes_the_stores_of_another_mount(self):
-        first, _ = self.share_page()
+        for _ in range(20):  # On a slow machine, the mount may write the page back before the crash.
+            self.name += "+"
+            first, _ = self.share_page()
+            if self.contents(3) != b"ab.":
+                break
         crash_first()
         until(lambda: "the mount has crashed, and another one has changed the file" in self.log())
         self.assertEqual(first.call(os.fsync, first.fd), "EIO")
