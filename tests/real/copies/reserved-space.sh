@@ -47,7 +47,7 @@ say "the reserved range can be written after another file has filled the filesys
 # The nodes share the disk, so a follower that lags would leave its part to the filler.
 fill() {
     while agree; do
-        dd if=/dev/zero of="$M/filler" bs=1M count=16 oflag=append conv=notrunc,fsync status=none || return
+        dd if=/dev/zero of="$M/filler" bs=1M count=4 oflag=append conv=notrunc,fsync status=none || return
     done
 }
 no_space fill
