@@ -194,6 +194,8 @@ static bool window_allows(struct node_data *nd, uint32_t bytes)
         step_at(nd, r->burst.next_at);
         return false;
     }
+    /* What clients wrote long before the first burst is no reason for a pause. */
+    if (!r->burst.running && now(nd) > r->burst.ended_at + YIELD_MAX_NS) r->burst.logged = log_logged(nd->log);
     r->burst.begun_at = now(nd);
     r->burst.bytes = load.request_bytes;
     return true;
