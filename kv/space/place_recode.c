@@ -93,6 +93,10 @@ struct recode_options recode_options(const struct recoding *r, const struct plan
     check(b->proven && !plan_recodes(b));
     if (b->excused || !plan_equivalent(b, b->copies & b->keepers & budget->reachable))
         return (struct recode_options){.stuck = KV_STUCK_SOURCE};
+    /* A code that needs every running member would keep any of them from being replaced until the absent one returns. */
+    const bool takes_all = plan_count(budget->eligible & budget->reachable) <= plan_width(p, k);
+    if (k > b->k && takes_all && budget->eligible & ~budget->reachable & ~budget->out && !r->ignores_age)
+        return (struct recode_options){.stuck = KV_STUCK_MEMBERS};
     plan_set able = budget->eligible & budget->complete & ~plan_cut_off(p, b) & (b->copies | ~b->keepers);
     if (!plan_is_too_wide(p, b)) able &= (plan_set)~budget->degraded;
     if (k > b->k) able &= budget->voters | b->holders;

@@ -69,9 +69,13 @@ static bool shares_with_absent(const struct evidence *e)
     return false;
 }
 
+/* Data can move in its present code, so a wider one that it would get later need not be possible now. */
 static bool lacks_takers(const struct evidence *e, unsigned copies)
 {
-    return band_equivalent(e->after->coded_bytes ? e->after->columns : 0, e->takers) < copies;
+    unsigned widest = 0;
+    census_for_each(part, &e->in.census) widest = (unsigned)max_u64(widest, part.k);
+    const unsigned columns = e->after->coded_bytes ? (unsigned)min_u64(e->after->columns, widest) : 0;
+    return band_equivalent(columns, e->takers) < copies;
 }
 
 /* Replaced columns lower the members' capacity until they are compacted, so the forecast is too strict meanwhile. */

@@ -192,6 +192,19 @@ static void dead_holder_is_replaced_without_a_spare(uint64_t seed)
     story_end(w);
 }
 
+/* The successor would make a wider code possible, but only until the other member has left. */
+static void member_is_replaced_while_another_is_off(uint64_t seed)
+{
+    struct laws *w = seed % 2 ? begin_coded(seed, "000000", 3, 3) : story_begin(seed, "000", 2, DATA_BYTES);
+    laws_switch_off(w, story_machine(w, 1));
+    laws_sleep(w, LAWS_NOTICE_MS);
+    set_columns(w, seed % 2 ? 4 : 2);
+    join(w, seed % 2 ? 7 : 4, 2);
+    laws_switch_on(w, story_machine(w, 1));
+    await_code(w, seed % 2 ? 4 : 2, seed % 2 ? 3 : 2);
+    story_end(w);
+}
+
 static void removal_of_a_dead_holder_narrows_the_code(uint64_t seed)
 {
     struct laws *w = begin_coded(seed, "0100", 3, 2);
@@ -293,5 +306,6 @@ const struct story parity_stories[] = {
     {STORY(return_to_copies_leaves_space_for_writes)},
     {STORY(emptied_bands_merge)},
     {STORY(removal_narrows_a_code_on_full_disks)},
+    {STORY(member_is_replaced_while_another_is_off)},
     {0},
 };
