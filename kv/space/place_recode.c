@@ -93,7 +93,7 @@ struct recode_options recode_options(const struct recoding *r, const struct plan
     check(b->proven && !plan_recodes(b));
     if (b->excused || !plan_equivalent(b, b->copies & b->keepers & budget->reachable))
         return (struct recode_options){.stuck = KV_STUCK_SOURCE};
-    /* A code that needs every running member would keep any of them from being replaced until the absent one returns. */
+    /* With a code that needs every running member, none could be replaced until the absent one returns. */
     const bool takes_all = plan_count(budget->eligible & budget->reachable) <= plan_width(p, k);
     if (k > b->k && takes_all && budget->eligible & ~budget->reachable & ~budget->out && !r->ignores_age)
         return (struct recode_options){.stuck = KV_STUCK_MEMBERS};
