@@ -6,6 +6,7 @@
 
 #include <poll.h>
 #include <pthread.h>
+#include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/eventfd.h>
@@ -399,12 +400,21 @@ static void unlock(struct standin *s)
 
 /* ---- for tests ---- */
 
+/* A mount namespace that another test creates would copy these mounts, and keep them alive after they are unmounted. */
+static void hide_mounts(void)
+{
+    static bool is_done;
+    if (!is_done && unshare(CLONE_NEWNS) == 0) mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL);
+    is_done = true;
+}
+
 struct standin *standin_new(uint64_t seed)
 {
     if (geteuid() != 0 || access("/dev/fuse", R_OK | W_OK) != 0) {
         printf("skipped: mounting needs root and /dev/fuse\n");
         return NULL;
     }
+    hide_mounts();
     struct standin *s = xcalloc(1, sizeof(*s));
     s->clock.ops = &clock_ops;
     s->wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
