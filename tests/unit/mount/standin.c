@@ -69,7 +69,7 @@ struct standin {
     struct list held;
     unsigned nheld;
     struct timer owed, watchdog;
-    bool owed_armed;
+    bool owed_armed, owed_silent;
 };
 
 /* ---- clock ---- */
@@ -160,6 +160,7 @@ static void on_owed(struct timer *t)
 {
     struct standin *s = t->arg;
     s->owed_armed = false;
+    if (s->owed_silent) return;
     for (unsigned i = 0; i < s->nparties; i++) {
         uint64_t ino;
         struct party *p = &s->parties[i];
@@ -541,8 +542,16 @@ void standin_hold_reply(struct standin *s, unsigned mount, enum kv_code code, bo
     unlock(s);
 }
 
+void standin_silence_owed(struct standin *s, bool silent)
+{
+    lock(s);
+    s->owed_silent = silent;
+    unlock(s);
+}
+
 void standin_calm(struct standin *s)
 {
+    standin_silence_owed(s, false);
     lock(s);
     s->stopped = false;
     s->delay_us = 0;

@@ -34,6 +34,8 @@ void standin_stop(struct standin *s, bool stopped);
  * they are let go. */
 void standin_hold(struct standin *s, unsigned mount, enum kv_code code, bool hold);
 void standin_hold_reply(struct standin *s, unsigned mount, enum kv_code code, bool hold);
+/* The stand-in reports nameless files within 5 ms, far sooner than a cluster does. While silent, it reports none. */
+void standin_silence_owed(struct standin *s, bool silent);
 /* Ends all of that, after a test that may have failed half-way. */
 void standin_calm(struct standin *s);
 /* Waits until so many calls are held. */

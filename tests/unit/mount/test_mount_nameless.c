@@ -70,7 +70,8 @@ static void test_others_are_open(void **state)
 {
     put_file(0, "keep", "x", 1);
     int keep = open_rw(0, "keep");
-    time_t start = time(NULL);
+    standin_silence_owed(s, true);
+    uint64_t start = now_ms(), before = standin_count(s, 0, KV_RELEASE);
     for (int i = 0; i < 100; i++) {
         char name[16];
         snprintf(name, sizeof name, "f%d", i);
@@ -79,7 +80,9 @@ static void test_others_are_open(void **state)
     }
     assert_true(eventually(files_are(1)));
     expect_read(keep, "x");
-    assert_true(standin_count(s, 0, KV_RELEASE) < 50 + 10 * (uint64_t)(time(NULL) - start)); /* ten rounds a second */
+    uint64_t rounds = standin_count(s, 0, KV_RELEASE) - before;
+    assert_in_range(rounds, 1, 5 + (now_ms() - start) / 100); /* ten rounds a second */
+    standin_silence_owed(s, false);
     ok(unlink(on(0, "keep")));
     close(keep);
     assert_true(eventually(files_are(0)));
