@@ -273,7 +273,8 @@ struct sched_facts sched_facts(const struct sched *s)
 uint32_t sched_deferred(const struct sched *s)
 {
     uint32_t deferring = 0, queued = s->config.maps - s->done[SCHED_MAP];
-    for (const struct worker *w = s->workers; w < s->workers + s->workers_n; w++) {
+    for (size_t i = 0; i < s->workers_n; i++) {
+        const struct worker *w = &s->workers[i];
         deferring += !w->task && w->defers;
         queued -= w->task && queued;
     }
