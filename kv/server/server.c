@@ -141,7 +141,10 @@ static void sm_role(void *arg, enum raft_role role, uint64_t term, uint64_t lead
     s->leader = leader;
     kv__advice_update(s);
     kv__place_role(s->place, leads, leader != 0);
-    if (won) kv__times_elected(s);
+    if (won) {
+        kv__times_elected(s);
+        kv__orphans_elected(s);
+    }
     if (won || lost) {
         kv__defrag_reset(s);
         kv__leases_reset(s);

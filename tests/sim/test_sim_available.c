@@ -538,6 +538,39 @@ static void an_idle_mount_keeps_nothing_after_an_election(uint64_t seed)
     end();
 }
 
+static void resume_b(struct timer *t) { sim_pause(w.c->world, w.b.proc, false); }
+
+/* As after a power failure, nothing tells the idle mount that its leader is gone. */
+static void a_write_waits_for_a_mount_to_find_the_new_leader(uint64_t seed)
+{
+    const bool returns = seed % 2;
+    begin(seed, __func__, KV_COPIES_AUTO);
+    for (unsigned file = 0; file < w.empty / FILE_BYTES; file++) fill(create(name_of(file)), FILE_BYTES);
+    REQUIRE(ask(&w.b, (struct kv_op){.code = KV_RELEASE}) == 0); /* Its next keepalive is now 20 s away. */
+    const unsigned former = (unsigned)sim_leader(w.c);
+    sim_pause(w.c->world, w.b.proc, true);
+    node_transfer(w.c->servers[former].kv->node, 0);
+    sim_sleep(w.c, 1000);
+    REQUIRE(sim_leader(w.c) != (int)former);
+    const uint64_t elected_ms = now_ms();
+    for (unsigned file = 0; file < 8; file++) run(on_name(KV_UNLINK, name_of(file)));
+    const uint64_t offered = df(), ino = create("new");
+    REQUIRE(offered > 6 * FILE_BYTES);
+    struct timer wake = {.fire = resume_b};
+    if (returns) {
+        clock_arm(sim_clock(w.c->world, w.a.proc), &wake, clock_now(sim_clock(w.c->world, w.a.proc)) + 18 * NS_PER_S);
+        REQUIRE(fill(ino, offered) > 10000);
+    } else {
+        static const uint8_t data[WRITE_BYTES] = {1};
+        const struct kv_op append = {.code = KV_WRITE, .ino = ino, .flags = KV_AT_END, .data = {data, sizeof data}};
+        while (ask(&w.a, append) == 0) continue;
+        assert_int_equal(w.a.status, -ENOSPC);
+        assert_in_range(now_ms() - elected_ms, 20000, 40000);
+        resume_b(&wake);
+    }
+    end();
+}
+
 /* The snapshot frees a single segment, which is no more than the margin of a log that has been full. */
 static void a_small_snapshot_makes_space_at_once(uint64_t seed)
 {
@@ -739,6 +772,7 @@ SCENARIO(a_restart_forgets_no_capacity, 1)
 SCENARIO(data_disks_count_through_restarts, 3)
 SCENARIO(a_recorder_pauses_briefly, 3)
 SCENARIO(an_idle_mount_keeps_nothing_after_an_election, 11)
+SCENARIO(a_write_waits_for_a_mount_to_find_the_new_leader, 4)
 SCENARIO(a_small_snapshot_makes_space_at_once, 3)
 SCENARIO(writes_end_a_few_segments_beyond_zero, 2)
 SCENARIO(dead_data_is_used_before_snapshots, 1)
@@ -764,6 +798,7 @@ int main(void)
         cmocka_unit_test(test_data_disks_count_through_restarts),
         cmocka_unit_test(test_a_recorder_pauses_briefly),
         cmocka_unit_test(test_an_idle_mount_keeps_nothing_after_an_election),
+        cmocka_unit_test(test_a_write_waits_for_a_mount_to_find_the_new_leader),
         cmocka_unit_test(test_a_small_snapshot_makes_space_at_once),
         cmocka_unit_test(test_writes_end_a_few_segments_beyond_zero),
         cmocka_unit_test(test_dead_data_is_used_before_snapshots),

@@ -10,6 +10,7 @@
 
 #define SILENT_NS    (500 * NS_PER_MS)
 #define NOTABLE_SIZE ((uint64_t)8 * MIB)
+#define RETURN_NS    (25 * NS_PER_S) /* An idle mount finds a new leader with its next keepalive. */
 #define UNUSED_NS    (60 * NS_PER_S) /* A count of abandoned files is kept this long. */
 
 enum {
@@ -26,6 +27,7 @@ struct kv__releases {
     uint64_t open_weight;                  /* that mounts still hold although a statfs has waited for it */
     struct fs_abandoned *abandoned;        /* may be NULL */
     uint64_t abandoned_term, abandoned_at; /* when it was last used */
+    uint64_t expected_until;               /* Mounts may not have found this leader before that time. */
 };
 
 static void on_debt(void *arg, uint64_t ino)
@@ -162,28 +164,47 @@ bool kv__orphans_settling(const struct kv__conn *caller, bool overdue)
     return false;
 }
 
-/* Appends the u64 ids of the sessions that have yet to release some file, and that do not reply. */
-static void list_absent(struct kv_server *s, struct buf *sessions)
+/* Appends the u64 ids of the sessions that have yet to release some file, and that are disconnected. `with_silent` adds
+ * those that do not reply. */
+static void list_absent(struct kv_server *s, bool with_silent, struct buf *sessions)
 {
     struct slice none;
     uint64_t now = clock_now(s->clock), id = fs_next_debtor(&s->store->fs, 0);
     if (!id) return;
-    struct omap *responsive = omap_new();
+    struct omap *present = omap_new();
     list_for_each(link, &s->conns)
     {
         const struct kv__conn *c = container_of(link, struct kv__conn, link);
-        if (is_responsive(c, now)) omap_put(responsive, slice_of(&c->session, sizeof c->session), slice_str(""));
+        if (with_silent ? is_responsive(c, now) : can_be_asked(c))
+            omap_put(present, slice_of(&c->session, sizeof c->session), slice_str(""));
     }
     for (; id; id = fs_next_debtor(&s->store->fs, id))
-        if (!omap_get(responsive, slice_of(&id, sizeof id), &none)) put_u64(sessions, id);
-    omap_free(responsive);
+        if (!omap_get(present, slice_of(&id, sizeof id), &none)) put_u64(sessions, id);
+    omap_free(present);
+}
+
+void kv__orphans_elected(struct kv_server *s) { s->releases->expected_until = clock_now(s->clock) + RETURN_NS; }
+
+struct kv__orphans kv__orphans_expected(struct kv_server *s)
+{
+    struct kv__orphans orphans = {0};
+    if (clock_now(s->clock) >= s->releases->expected_until) return orphans;
+    struct buf sessions = {0};
+    struct omap *seen = omap_new();
+    uint32_t budget = COUNTED_MAX;
+    list_absent(s, false, &sessions);
+    for (struct reader in = reader_of(buf_slice(&sessions)); reader_left(&in);)
+        orphans.uncounted |= !fs_session_holdings(&s->store->fs, get_u64(&in), 0, seen, &budget, &orphans.held);
+    omap_free(seen);
+    buf_free(&sessions);
+    return orphans;
 }
 
 bool kv__orphans_abandoned(struct kv_server *s, uint64_t kept_index, uint64_t *bytes)
 {
     struct kv__releases *r = s->releases;
     struct buf sessions = {0};
-    list_absent(s, &sessions);
+    list_absent(s, true, &sessions);
     const struct fs_abandoned_scope scope = {.sessions = buf_slice(&sessions), .kept_index = kept_index};
     if (r->abandoned && (r->abandoned_term != s->term || !fs_abandoned_has_scope(r->abandoned, scope)))
         forget_abandoned(r);

@@ -33,6 +33,10 @@ struct kv__orphans kv__orphans_count(const struct kv__conn *caller, uint64_t acc
 void kv__orphans_ask(struct kv_server *s);
 /* Redirects the idle mounts after leadership was lost, so that the next leader can ask them. */
 void kv__orphans_redirect(struct kv_server *s);
+void kv__orphans_elected(struct kv_server *s);
+/* Counts the unlinked files of the mounts that may not have found a new leader yet. An idle mount gets no redirect if
+ * the former leader's machine has vanished, and mounts before release 0.11.0 do not act on one. */
+struct kv__orphans kv__orphans_expected(struct kv_server *s);
 /* Sends KV_FRAME_RELEASE_NOW, and never closes the connection. */
 void kv__orphans_prompt(struct kv__conn *c);
 /* Returns true if a statfs should wait, because mounts are about to release a megabyte, by kv_removal_weight(). If it

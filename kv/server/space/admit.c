@@ -43,6 +43,7 @@ struct applicant {
     uint64_t now;
     struct kv__orphans orphans; /* as last counted */
     uint64_t counted;           /* the account that they were counted for, or 0 */
+    bool expects_mount;         /* The change needs files that kv__orphans_expected() counts. */
 };
 
 /* ---- how long a change has waited ---- */
@@ -84,7 +85,8 @@ static void note_wait(const struct applicant *a)
     const struct wait wait = {.since = a->now - waited, .seen = a->now};
     if (!admission->waits) admission->waits = omap_new();
     omap_put(admission->waits, slice_of(&key, sizeof key), slice_of(&wait, sizeof wait));
-    a->conn->applicant.retry_at = a->now + max_u64(RETRY_MIN_NS, min_u64(waited / 2, RETRY_MAX_NS));
+    const uint64_t pause = a->expects_mount ? RETRY_MAX_NS : min_u64(waited / 2, RETRY_MAX_NS);
+    a->conn->applicant.retry_at = a->now + max_u64(RETRY_MIN_NS, pause);
 }
 
 static void end_wait(const struct applicant *a)
@@ -224,6 +226,11 @@ bool kv__admit_wants_credit(const struct kv_server *s)
     return clock_now(s->clock) < s->admission->credit_wanted_until;
 }
 
+static bool could_free(struct kv__orphans orphans, uint64_t bytes)
+{
+    return orphans.uncounted || (orphans.held.bytes && orphans.held.bytes >= bytes);
+}
+
 /* Less than a segment frees nothing on a disk, but a reservation ends with its file. */
 static int admit_to_disks(struct applicant *a)
 {
@@ -237,8 +244,10 @@ static int admit_to_disks(struct applicant *a)
     uint64_t died = recently_died(s->admission), retained = fs_snapshot_totals(fs).retained;
     a->orphans = kv__orphans_count(a->conn, 0);
     a->counted = 0;
-    uint64_t held = a->orphans.held.bytes;
-    bool releases = a->orphans.uncounted || (held && held + died + retained >= (fs_reserved(fs) ? shortfall : useful));
+    const uint64_t needed = plan_minus(fs_reserved(fs) ? shortfall : useful, died + retained);
+    bool releases = could_free(a->orphans, needed);
+    a->expects_mount = could_free(kv__orphans_expected(s), needed);
+    if (a->expects_mount) end_wait(a); /* The deadlines begin once that mount is here. */
     struct budget_balance balance = kv__place_balance(s->place);
     bool may_expire = !balance.keeps_snapshots;
     bool snapshots = (may_expire || balance.provisional) && kv__snapshots_may_help(s);
@@ -249,7 +258,7 @@ static int admit_to_disks(struct applicant *a)
     bool frees = moves || balance.coding || fs_unswept(fs);
     patient |= moves && kv__reclaim_is_advancing(kv__defrag_reclaim(s));
     bool reuses = (died >= useful || has_room || frees) && patient;
-    if (!releases && !reuses && !snapshots) return -ENOSPC;
+    if (!releases && !reuses && !snapshots && !a->expects_mount) return -ENOSPC;
     if (kv__trial(s->store, a->session, a->op) != 0) return -ENOSPC; /* It would fail even with the space. */
     int verdict = releases ? await_release(a) : 0;
     if (verdict) return verdict;
@@ -258,7 +267,8 @@ static int admit_to_disks(struct applicant *a)
     bool is_reused = died < node_room_step(s->node) || s->admission->unused_bytes < died / 2;
     bool proven = snapshots && balance.size && !lack.has_margin && is_reused && !frees;
     bool expires = may_expire && (proven || !reuses) && kv__snapshots_make_space(s, useful, proven);
-    return expires || reuses ? KV__ADMIT_WAIT : -ENOSPC;
+    if (expires || reuses) return KV__ADMIT_WAIT;
+    return a->expects_mount ? await_release(a) : -ENOSPC;
 }
 
 /* ---- memory ---- */
