@@ -205,6 +205,22 @@ static void member_is_replaced_while_another_is_off(uint64_t seed)
     story_end(w);
 }
 
+/* The command advises starting the other member. */
+static void replacement_of_a_column_waits_for_an_absent_one(uint64_t seed)
+{
+    struct laws *w = begin_coded(seed, "00000", 3, 3);
+    const struct change_intent replace = {CHANGE_JOIN, 6, .leaves = 2};
+    laws_switch_off(w, story_machine(w, 1));
+    laws_sleep(w, LAWS_NOTICE_MS);
+    laws_provision(w, story_machine(w, 6), false);
+    REQUIRE(w, laws_run_command(w, replace) == EXIT_FAILED);
+    laws_switch_on(w, story_machine(w, 1));
+    await_code(w, 3, 3);
+    laws_require_success(w, replace);
+    await_code(w, 3, 3);
+    story_end(w);
+}
+
 static void removal_of_a_dead_holder_narrows_the_code(uint64_t seed)
 {
     struct laws *w = begin_coded(seed, "0100", 3, 2);
@@ -307,5 +323,6 @@ const struct story parity_stories[] = {
     {STORY(emptied_bands_merge)},
     {STORY(removal_narrows_a_code_on_full_disks)},
     {STORY(member_is_replaced_while_another_is_off)},
+    {STORY(replacement_of_a_column_waits_for_an_absent_one)},
     {0},
 };
