@@ -600,6 +600,23 @@ static void adopt_opener(struct mount *m, uint64_t slot)
     if (record->lock_use) note_exclusive_lock(m, h, (pid_t)record->pid);
 }
 
+/* Earlier releases have recorded neither the opener of a handle nor the threads that lock. The next lock of a thread
+ * examines its mappings, but a lock that it already has may guard any of them. */
+static void adopt_unknown_opener(struct mount *m, struct handle *h)
+{
+    struct mapping *f = mount__mapping_find(m, h->node->ino);
+    record_opener(m, h, 0);
+    if (!f || f->is_index || !mount__slot(&m->ledger, h->id)->writable) return;
+    add_user(m, f, 0);
+    list_for_each(l, &m->handles)
+    {
+        const struct handle *other = container_of(l, struct handle, link);
+        const uint64_t ino = other->node->ino;
+        if (kv_locks_in_use(m->locks.client, ino) && !is_index(m, other)) consider_guard(m, f, ino, 0);
+    }
+    mount__sweep(m, f, SWEEP_ALL);
+}
+
 /* A program must not continue on a mapping from which the crash may have taken stores. */
 void mount__mappings_take_over(struct mount *m, bool crashed)
 {
@@ -607,16 +624,16 @@ void mount__mappings_take_over(struct mount *m, bool crashed)
         if (m->ledger.slots[i].kind == SLOT_OPENER) adopt_opener(m, mount__slot_id(&m->ledger, i));
     list_for_each(l, &m->handles)
     {
-        struct handle *h = container_of(l, struct handle, link);
-        if (!h->opener) record_opener(m, h, 0); /* Earlier releases have recorded none. */
+        const struct handle *h = container_of(l, struct handle, link);
         if (h->node->pages.fills && !fs_tag_of(h->node->ino)) get(m, h->node->ino)->is_index |= is_index(m, h);
     }
     for (uint32_t i = 0; i < m->ledger.count; i++)
         if (m->ledger.slots[i].kind == SLOT_MAPPING) adopt_record(m, mount__slot_id(&m->ledger, i), crashed);
     list_for_each(l, &m->handles)
     {
-        const struct handle *h = container_of(l, struct handle, link);
+        struct handle *h = container_of(l, struct handle, link);
         const struct mapping *f = mount__mapping_find(m, h->node->ino);
+        if (!h->opener) adopt_unknown_opener(m, h);
         if (f && f->crashed && mount__slot(&m->ledger, h->id)->lost_changes) record_of(m, f)->fenced = true;
         if (f) add_opener(m, get_for(m, h), identify_opener(m, h, 0));
     }

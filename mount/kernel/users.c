@@ -34,5 +34,5 @@ bool users__share_mappings(const struct file_opener *opener, const struct file_l
 
 bool users__may_share_mappings(const struct file_opener *opener, const struct file_locker *locker)
 {
-    return opener->process && opener->program == locker->program;
+    return !opener->process || opener->program == locker->program;
 }

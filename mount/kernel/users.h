@@ -27,7 +27,7 @@ struct file_opener users__opener(uint64_t handle, pid_t thread);
 struct file_locker users__locker(pid_t thread, uint64_t now);
 /* Whether the locker is the opener, or seems to have inherited its mappings. */
 bool users__share_mappings(const struct file_opener *opener, const struct file_locker *locker);
-/* Whether it may have inherited them through ancestors that its lineage does not show. */
+/* Whether it may have inherited them through ancestors that its lineage does not show, or the opener is unknown. */
 bool users__may_share_mappings(const struct file_opener *opener, const struct file_locker *locker);
 
 #endif

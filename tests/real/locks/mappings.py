@@ -805,3 +805,33 @@ class PagesInFlight(MappingTest):
                     until(lambda: re.search("the crash has lost|before the crash may be lost", self.log()))
                     self.assertEqual(first.call(os.pread, data, 1, 0), "EIO")
                     until(lambda: first.call(is_unreadable))
+
+
+class EarlierRelease(MappingTest):
+    """FIRST runs release 0.10.0, which has not recorded who opened a file. FIRST.program is the link that started it."""
+
+    def guarded(self, suffix):
+        mappers = self.pair(suffix)
+        for mapper, guard in zip(mappers, self.create(suffix + ".lock")):
+            mapper.fd = mapper.open(guard)
+        return mappers
+
+    def test_a_lock_file_protects_a_mapping_from_before_the_upgrade(self):
+        idle, holding, unflushed = pairs = [self.guarded(suffix) for suffix in ("-idle", "-holding", "-unflushed")]
+        holding[0].take("posix", WRITE, True, 0, 1)
+        unflushed[0].call(count)
+        os.remove(FIRST + ".program")
+        os.symlink(os.environ["QFS"], FIRST + ".program")
+        self.assertFalse(os.path.samefile(f"/proc/{first_pid()}/exe", os.environ["QFS"]))
+        quorumfs("mount", "--upgrade", FIRST)
+        self.assertTrue(os.path.samefile(f"/proc/{first_pid()}/exe", os.environ["QFS"]))
+        with self.subTest("earlier stores are written"):
+            until(lambda: Path(SECOND, self.name + "-unflushed").read_bytes()[0] == ord(".") + 1)
+        holding[0].call(count)
+        holding[0].take("posix", UNLOCK, False, 0, 1)
+        idle[0].call(count_under_locks, idle[0].fd, 1)
+        for number, (first, second) in enumerate(pairs):
+            with self.subTest(number):
+                for mapper in [second, first] * 2 + [second]:
+                    mapper.call(count_under_locks, mapper.fd, 1)
+                self.assertEqual(second.call(load, 0, 1)[0], ord(".") + 6)

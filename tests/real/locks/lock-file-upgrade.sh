@@ -1,0 +1,14 @@
+#!/usr/bin/env bash
+# release: 0.10.0
+# writeback: yes
+# A lock file protects the mappings that a program has kept since its mount ran release 0.10.0.
+# shellcheck source=tests/real/lib/lib.sh
+. "$TOP/tests/real/lib/lib.sh"
+OLD=$("$TOP/tests/real/old/build.sh" 0.10.0)
+up --nodes 1
+first=$WORK/first
+mkdir "$first"
+ln -s "$OLD" "$first.program"
+QFS=$first.program mount_at --pidfile "$first.pid" --log "$first.log" "$D" "$first"
+cd "$TOP/tests/real/locks"
+QUORUMFS_CLUSTER=$D FIRST=$first SECOND=$M python3 -m unittest -v mappings.EarlierRelease
