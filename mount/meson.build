@@ -32,6 +32,7 @@ mount_sources = files(
   'kernel/alias.c',
   'kernel/caching.c',
   'kernel/checks.c',
+  'kernel/core_dump.c',
   'kernel/dentry.c',
   'kernel/growing.c',
   'kernel/guard.c',

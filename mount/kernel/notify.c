@@ -4,6 +4,7 @@
  * locks, so each notification in flight gets a thread, up to NOTIFIERS_MAX. The threads write directly to the device
  * (see guard.c for why they bypass libfuse). Completion callbacks run on the loop. */
 #include "mount/caller/thread.h"
+#include "mount/kernel/core_dump.h"
 #include "mount/state.h"
 #include "util/fatal.h"
 
@@ -145,8 +146,7 @@ static void *run(void *arg)
 /* Signals are for the loop's thread. */
 static int start(struct notifier *t)
 {
-    sigset_t all, old;
-    sigfillset(&all);
+    sigset_t all = core_dump__all_but_faults(), old;
     pthread_sigmask(SIG_SETMASK, &all, &old);
     int err = pthread_create(&t->threads[t->n], NULL, run, t);
     pthread_sigmask(SIG_SETMASK, &old, NULL);
@@ -214,6 +214,7 @@ void mount__notify_init(struct mount *m, int session_fd)
     list_init(&t->probes);
     t->event = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     fatal_unless(t->event >= 0, "create an event descriptor");
+    core_dump__delegate();
     int err = mount__guard_start(m, session_fd);
     if (err)
         trace_warn(m->trace, "mount: cannot start the guard process (%s); after killing this mount, run umount -f",

@@ -155,9 +155,9 @@ def first_pid():
     return int(Path(FIRST + ".pid").read_text())
 
 
-def kill_first():
+def kill_first(number=signal.SIGKILL):
     old = first_pid()
-    os.kill(old, signal.SIGKILL)
+    os.kill(old, number)
     until(lambda: Path(FIRST + ".pid").read_text().strip() not in ("", str(old)))
 
 
@@ -785,6 +785,21 @@ class Mappings(MappingTest):
 
 
 class PagesInFlight(MappingTest):
+    def test_a_core_dump_does_not_wait_for_a_notification(self):
+        def is_notifying():
+            return any(") D " in stat.read_text() for stat in Path(f"/proc/{first_pid()}/task").glob("*/stat"))
+
+        for number in signal.SIGABRT, signal.SIGSEGV:
+            first, second = self.pair(f"-{number}")
+            second.take("posix", WRITE, True, 1, 1)
+            first.take("posix", WRITE, True, 0, 1)
+            first.call(store, 0, b"x")
+            with frozen_node():
+                first.start(lock, first.fd, "posix", UNLOCK, False, 0, 1)
+                until(is_notifying)
+                kill_first(number)
+            self.assertEqual(os.stat(f"{FIRST}/{self.name}-{number}").st_size, PAGE)
+
     def test_a_crash_during_a_page_write_stops_the_mapping(self):
         for guard in "own", "separate":
             for is_held in True, False:

@@ -1,0 +1,15 @@
+/* core_dump.h - lets the mount die of a signal that dumps core.
+ *
+ * Before a dump, the kernel waits for every thread and keeps all descriptors open. A notifier thread may be waiting for
+ * this mount's reply (guard.c), so the process would never end. A copy of the process therefore makes the dump. */
+#ifndef QFS_MOUNT_KERNEL_CORE_DUMP_H
+#define QFS_MOUNT_KERNEL_CORE_DUMP_H
+
+#include <signal.h>
+
+/* Leaves a signal alone that is ignored or handled, as by a sanitizer. */
+void core_dump__delegate(void);
+/* Returns the signals that a further thread should block. With a blocked signal, a fault would bypass the handler. */
+sigset_t core_dump__all_but_faults(void);
+
+#endif
