@@ -4,6 +4,8 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
+enum { SPARE_STACK_BYTES = 64 * 1024 };
+
 static const int faults[] = {SIGSEGV, SIGBUS, SIGILL, SIGFPE, SIGTRAP, SIGSYS};
 static const int requests[] = {SIGABRT, SIGQUIT, SIGXCPU, SIGXFSZ};
 
@@ -21,12 +23,22 @@ static void handle(int number)
 {
     struct sigaction action;
     if (sigaction(number, NULL, &action) != 0 || action.sa_handler != SIG_DFL) return;
-    action = (struct sigaction){.sa_handler = on_signal, .sa_flags = SA_NODEFER};
+    action = (struct sigaction){.sa_handler = on_signal, .sa_flags = SA_NODEFER | SA_ONSTACK};
     sigaction(number, &action, NULL);
+}
+
+/* The fault may be an overflow of the thread's own stack. */
+static void provide_stack(void)
+{
+    static char spare[SPARE_STACK_BYTES];
+    stack_t stack;
+    if (sigaltstack(NULL, &stack) != 0 || !(stack.ss_flags & SS_DISABLE)) return;
+    sigaltstack(&(stack_t){.ss_sp = spare, .ss_size = sizeof spare}, NULL);
 }
 
 void core_dump__delegate(void)
 {
+    provide_stack();
     for (size_t i = 0; i < sizeof faults / sizeof *faults; i++) handle(faults[i]);
     for (size_t i = 0; i < sizeof requests / sizeof *requests; i++) handle(requests[i]);
 }
