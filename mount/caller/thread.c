@@ -168,12 +168,12 @@ bool thread__with_copy(pid_t thread, dev_t device, uint64_t ino, bool (*use)(int
 
 /* ---- its mappings ---- */
 
-void thread__list_mapped(pid_t thread, dev_t device, struct buf *inodes)
+bool thread__list_mapped(pid_t thread, dev_t device, struct buf *inodes)
 {
     char path[PROC_PATH_BYTES], wanted[DEVICE_TEXT_MAX], *line = NULL;
     size_t capacity = 0;
     FILE *maps = fopen(proc_path(path, thread, "maps"), "re");
-    if (!maps) return;
+    if (!maps) return errno != EACCES && errno != EPERM;
     const size_t length = (size_t)snprintf(wanted, sizeof wanted, " %02x:%02x ", major(device), minor(device));
     while (getline(&line, &capacity, maps) > 0) {
         const char *at = line;
@@ -182,4 +182,5 @@ void thread__list_mapped(pid_t thread, dev_t device, struct buf *inodes)
     }
     free(line);
     fclose(maps);
+    return true;
 }

@@ -57,7 +57,8 @@ bool thread__with_copy(pid_t thread, dev_t device, uint64_t ino, bool (*use)(int
 
 /* ---- its mappings ---- */
 
-/* Appends the u64 number of each inode of the device that it maps, if it may be inspected. It can block. */
-void thread__list_mapped(pid_t thread, dev_t device, struct buf *inodes);
+/* Appends the u64 number of each inode of the device that it maps. Returns false if it may not be inspected. It
+ * can block. */
+bool thread__list_mapped(pid_t thread, dev_t device, struct buf *inodes);
 
 #endif

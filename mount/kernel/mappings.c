@@ -265,7 +265,9 @@ void mount__mappings_note_locker(struct mount *m, const struct handle *h, pid_t 
 static void note_exclusive_lock(struct mount *m, const struct handle *h, pid_t thread)
 {
     omap_put(m->locks.mappings->locking, slice_of(&h->id, sizeof h->id), slice_of(&thread, sizeof thread));
-    mount__slot(&m->ledger, h->opener)->lock_use = true;
+    struct slot *opener = mount__slot(&m->ledger, h->opener);
+    opener->lock_use = true;
+    if (!opener->pid) opener->pid = (uint32_t)thread; /* A successor takes it for the locker. */
 }
 
 void mount__mappings_note_request(struct mount *m, const struct handle *h, pid_t thread, const struct kv_lock *lock)
@@ -429,22 +431,32 @@ static bool may_inherit(struct request *r)
     return false;
 }
 
-static bool is_listed(struct slice inodes, uint64_t ino)
+static bool is_listed(const struct mount *m, const struct mapped_files *mapped, uint64_t ino)
 {
-    for (struct reader in = reader_of(inodes); reader_left(&in);)
-        if (get_u64(&in) == ino) return true;
+    const uint64_t shown = mount__shown_inode(&m->root, ino);
+    for (struct reader in = reader_of(buf_slice(&mapped->inodes)); reader_left(&in);)
+        if (get_u64(&in) == shown) return true;
     return false;
 }
 
-static void enter_inherited(struct request *r, struct slice mapped)
+/* A hidden thread may be the unknown opener. */
+static bool may_map(const struct mount *m, const struct mapped_files *mapped, uint64_t ino)
+{
+    const struct mapping *f = mapped->is_hidden ? mount__mapping_find(m, ino) : NULL;
+    for (size_t i = 0; f && i < f->opener_count; i++)
+        if (!f->openers[i].process) return true;
+    return is_listed(m, mapped, ino);
+}
+
+static void enter_inherited(struct request *r, const struct mapped_files *mapped)
 {
     struct mount *m = r->m;
-    const pid_t thread = fuse_req_ctx(r->req)->pid;
+    const pid_t thread = mapped->thread;
     bool inherits = false;
     list_for_each(l, &m->locks.mappings->files)
     {
         struct mapping *f = mapping_of(l);
-        if (!is_listed(mapped, mount__shown_inode(&m->root, f->ino)) || is_used_by(m, f, thread)) continue;
+        if (!may_map(m, mapped, f->ino) || is_used_by(m, f, thread)) continue;
         inherits = true;
         add_user(m, f, thread);
         consider_guard(m, f, r->node->ino, thread);
@@ -600,26 +612,52 @@ static void adopt_opener(struct mount *m, uint64_t slot)
     if (record->lock_use) note_exclusive_lock(m, h, (pid_t)record->pid);
 }
 
-/* Earlier releases have recorded neither the opener of a handle nor the threads that lock. The next lock of a thread
- * examines its mappings, but a lock that it already has may guard any of them. */
+/* Earlier releases have recorded no opener, and have left stores in the pages when a lock was released. */
 static void adopt_unknown_opener(struct mount *m, struct handle *h)
 {
     struct mapping *f = mount__mapping_find(m, h->node->ino);
     record_opener(m, h, 0);
-    if (!f || f->is_index || !mount__slot(&m->ledger, h->id)->writable) return;
+    if (!f || f->is_index) return;
     add_user(m, f, 0);
+    if (mount__slot(&m->ledger, h->id)->writable) mount__sweep(m, f, SWEEP_ALL);
+}
+
+static void adopt_mappings_of_holder(struct mount *m, const struct mapped_files *mapped)
+{
     list_for_each(l, &m->handles)
     {
-        const struct handle *other = container_of(l, struct handle, link);
-        const uint64_t ino = other->node->ino;
-        if (kv_locks_in_use(m->locks.client, ino) && !is_index(m, other)) consider_guard(m, f, ino, 0);
+        const struct handle *h = container_of(l, struct handle, link);
+        if (m->dead || fs_tag_of(h->node->ino) || !may_map(m, mapped, h->node->ino)) continue;
+        struct mapping *f = get_for(m, h);
+        add_user(m, f, mapped->thread);
+        consider_earlier_locks(m, f);
+        review_originals(m, f, false);
     }
-    mount__sweep(m, f, SWEEP_ALL);
+}
+
+/* A lock that an earlier release has granted has not examined the mappings of its holder. */
+static void adopt_holders(struct mount *m)
+{
+    struct omap *seen = omap_new();
+    struct kv_held_lock held;
+    struct slice none;
+    for (uint32_t i = 0; i < m->ledger.count; i++) {
+        if (!mount__held_at(&m->ledger, i, &held)) continue;
+        const struct handle *h = mount__slot_object(&m->ledger, held.handle);
+        const pid_t holder = (pid_t)held.lock.pid;
+        if (is_index(m, h)) continue;
+        if (held.lock.type != KV_LOCK_SHARED) note_exclusive_lock(m, h, holder); /* Its type can be unknown. */
+        if (omap_get(seen, slice_of(&holder, sizeof holder), &none)) continue;
+        omap_put(seen, slice_of(&holder, sizeof holder), slice_str(""));
+        mount__inherited_examine(m, holder, adopt_mappings_of_holder);
+    }
+    omap_free(seen);
 }
 
 /* A program must not continue on a mapping from which the crash may have taken stores. */
 void mount__mappings_take_over(struct mount *m, bool crashed)
 {
+    bool lacks_openers = false;
     for (uint32_t i = 0; i < m->ledger.count; i++)
         if (m->ledger.slots[i].kind == SLOT_OPENER) adopt_opener(m, mount__slot_id(&m->ledger, i));
     list_for_each(l, &m->handles)
@@ -633,10 +671,12 @@ void mount__mappings_take_over(struct mount *m, bool crashed)
     {
         struct handle *h = container_of(l, struct handle, link);
         const struct mapping *f = mount__mapping_find(m, h->node->ino);
+        lacks_openers |= !h->opener;
         if (!h->opener) adopt_unknown_opener(m, h);
         if (f && f->crashed && mount__slot(&m->ledger, h->id)->lost_changes) record_of(m, f)->fenced = true;
         if (f) add_opener(m, get_for(m, h), identify_opener(m, h, 0));
     }
+    if (lacks_openers) adopt_holders(m);
     list_for_each(l, &m->locks.mappings->files) consider_earlier_locks(m, mapping_of(l));
 }
 

@@ -6,9 +6,12 @@
 . "$TOP/tests/real/lib/lib.sh"
 OLD=$("$TOP/tests/real/old/build.sh" 0.10.0)
 up --nodes 1
-first=$WORK/first
-mkdir "$first"
-ln -s "$OLD" "$first.program"
-QFS=$first.program mount_at --pidfile "$first.pid" --log "$first.log" "$D" "$first"
 cd "$TOP/tests/real/locks"
-QUORUMFS_CLUSTER=$D FIRST=$first SECOND=$M python3 -m unittest -v mappings.EarlierRelease
+for test in counters held_ranges_share_a_page_that_is_loaded_later the_lock_of_another_program_guards_no_mapping hidden_reader; do
+    first=$WORK/$test
+    mkdir "$first"
+    ln -s "$OLD" "$first.program"
+    QFS=$first.program mount_at --pidfile "$first.pid" --log "$first.log" "$D" "$first"
+    QUORUMFS_CLUSTER=$D FIRST=$first SECOND=$M python3 -m unittest -v mappings.EarlierRelease.test_$test || failed=1
+done
+[ -z "${failed:-}" ]
