@@ -1,6 +1,6 @@
 test_lab_sim = executable('test_lab_sim', 'test_lab_sim.c', dependencies: lab_dep)
 foreach lab, runs : {'raft': '100', 'kv': '100', 'more': '100'}
-  test('lab-sim-' + lab, test_lab_sim, args: [lab, runs], suite: lab == 'kv' ? ['sim', 'slow'] : 'sim', timeout: 900)
+  test('lab-sim-' + lab, test_lab_sim, args: [lab, runs], suite: lab == 'kv' ? ['sim', 'full'] : 'sim', timeout: 900)
 endforeach
 
 # The lab tests, by title, on real processes; tests/real/labs/lab-*.sh run them.

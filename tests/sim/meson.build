@@ -6,7 +6,8 @@ endforeach
 foreach name : ['raft', 'cluster', 'damage', 'space', 'linear', 'member', 'cow', 'scrub', 'scale', 'levels', 'bands', 'thin',
   'rollback', 'columns']
   test('sim-' + name, executable('test_sim_' + name, 'test_sim_' + name + '.c', dependencies: [sim_cluster_dep, cmocka]),
-    suite: {'space': ['sim', 'slow'], 'damage': ['optimized', 'slow'], 'cluster': 'heavy', 'thin': 'heavy'}.get(name, 'unit'),
+    suite: {'space': ['sim', 'slow'], 'damage': ['optimized', 'slow'], 'cluster': 'heavy', 'thin': 'heavy',
+      'bands': 'heavy', 'scrub': 'heavy'}.get(name, 'unit'),
     timeout: 600)
 endforeach
 

@@ -6,7 +6,8 @@ endforeach
 foreach name : ['log', 'log_page', 'log_place', 'log_ckpt', 'log_damage', 'log_faults', 'log_crash', 'log_numbers', 'log_reserve',
                'log_extend', 'log_wear', 'log_zeros']
   test('raft-' + name, executable('test_raft_' + name, ['test_raft_' + name + '.c', sim_disk], dependencies: [raft_dep, cmocka]),
-    suite: name in ['log_damage', 'log_faults'] ? ['optimized', 'slow'] : 'unit', timeout: 300)
+    suite: {'log': 'heavy', 'log_damage': ['optimized', 'slow'], 'log_faults': ['optimized', 'slow']}.get(name, 'unit'),
+    timeout: 300)
 endforeach
 foreach name : ['log_hot', 'log_stores']
   test('raft-' + name, executable('test_raft_' + name, ['test_raft_' + name + '.c', sim_disk, '../../../sim/store.c'],
