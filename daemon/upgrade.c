@@ -13,13 +13,15 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "util/signals.h"
+
 #define STEP_NS   (2 * NS_PER_MS)
 #define TIMEOUT_S 20u
 #define SILENCE_S 3u /* With -o quickstat, an absent cluster does not delay the upgrade of a package any longer. */
 
 static void block_signals(struct mount_upgrade *u, bool block)
 {
-    sigset_t all;
+    const sigset_t all = signals_all_but_faults();
     if (u->signals_blocked == block) return;
     u->signals_blocked = block;
     sigfillset(&all);

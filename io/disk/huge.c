@@ -8,6 +8,7 @@
 
 #include "io/io.h"
 #include "util/fatal.h"
+#include "util/signals.h"
 
 void *io__huge_alloc(size_t bytes)
 {
@@ -70,9 +71,8 @@ static void *prepare_pages(void *unused)
 
 static bool start_thread(void)
 {
-    sigset_t all, before;
+    sigset_t all = signals_all_but_faults(), before;
     pthread_t thread;
-    sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
     bool started = pthread_create(&thread, NULL, prepare_pages, NULL) == 0;
     pthread_sigmask(SIG_SETMASK, &before, NULL);

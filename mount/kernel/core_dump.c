@@ -4,10 +4,9 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
-enum { SPARE_STACK_BYTES = 64 * 1024 };
+#include "util/signals.h"
 
-static const int faults[] = {SIGSEGV, SIGBUS, SIGILL, SIGFPE, SIGTRAP, SIGSYS};
-static const int requests[] = {SIGABRT, SIGQUIT, SIGXCPU, SIGXFSZ};
+enum { SPARE_STACK_BYTES = 64 * 1024 };
 
 static void on_signal(int number)
 {
@@ -38,15 +37,7 @@ static void provide_stack(void)
 
 void core_dump__delegate(void)
 {
+    const int dumping[] = {FAULT_SIGNALS, SIGABRT, SIGQUIT, SIGXCPU, SIGXFSZ};
     provide_stack();
-    for (size_t i = 0; i < sizeof faults / sizeof *faults; i++) handle(faults[i]);
-    for (size_t i = 0; i < sizeof requests / sizeof *requests; i++) handle(requests[i]);
-}
-
-sigset_t core_dump__all_but_faults(void)
-{
-    sigset_t set;
-    sigfillset(&set);
-    for (size_t i = 0; i < sizeof faults / sizeof *faults; i++) sigdelset(&set, faults[i]);
-    return set;
+    for (size_t i = 0; i < sizeof dumping / sizeof *dumping; i++) handle(dumping[i]);
 }

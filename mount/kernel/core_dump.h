@@ -5,11 +5,7 @@
 #ifndef QFS_MOUNT_KERNEL_CORE_DUMP_H
 #define QFS_MOUNT_KERNEL_CORE_DUMP_H
 
-#include <signal.h>
-
 /* Leaves a signal alone that is ignored or handled, as by a sanitizer. */
 void core_dump__delegate(void);
-/* Returns the signals that a further thread should block. With a blocked signal, a fault would bypass the handler. */
-sigset_t core_dump__all_but_faults(void);
 
 #endif

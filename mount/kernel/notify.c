@@ -7,6 +7,7 @@
 #include "mount/kernel/core_dump.h"
 #include "mount/state.h"
 #include "util/fatal.h"
+#include "util/signals.h"
 
 #include <fcntl.h>
 #include <linux/fuse.h>
@@ -146,7 +147,7 @@ static void *run(void *arg)
 /* Signals are for the loop's thread. */
 static int start(struct notifier *t)
 {
-    sigset_t all = core_dump__all_but_faults(), old;
+    sigset_t all = signals_all_but_faults(), old;
     pthread_sigmask(SIG_SETMASK, &all, &old);
     int err = pthread_create(&t->threads[t->n], NULL, run, t);
     pthread_sigmask(SIG_SETMASK, &old, NULL);

@@ -14,6 +14,7 @@
 #include "mount/ops/ops.h"
 #include "mount/quickstat.h"
 #include "mount/state.h"
+#include "util/signals.h"
 
 #include <fcntl.h>
 #include <signal.h>
@@ -240,8 +241,7 @@ void mount_unmount(struct mount *m)
 {
     m->ledger.head->ending = true;
     if (m->dead || m->unmounting) return;
-    sigset_t all, old;
-    sigfillset(&all);
+    sigset_t all = signals_all_but_faults(), old;
     pthread_sigmask(SIG_SETMASK, &all, &old);
     m->unmounting = pthread_create(&m->unmounter, NULL, unmount, m) == 0;
     pthread_sigmask(SIG_SETMASK, &old, NULL);

@@ -11,6 +11,7 @@
 
 #include "base/format.h"
 #include "util/now.h"
+#include "util/signals.h"
 
 #define PATIENCE_NS (3 * NS_PER_S)
 #define SOON_NS     (5 * NS_PER_S)
@@ -167,8 +168,7 @@ static void start_thread(void)
 {
     pthread_attr_t attributes;
     pthread_t thread;
-    sigset_t all, before;
-    sigfillset(&all);
+    sigset_t all = signals_all_but_faults(), before;
     pthread_sigmask(SIG_SETMASK, &all, &before);
     pthread_attr_init(&attributes);
     pthread_attr_setstacksize(&attributes, STACK_BYTES);
