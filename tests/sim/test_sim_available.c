@@ -932,6 +932,32 @@ static void an_idle_mount_keeps_nothing_after_an_election(uint64_t seed)
 
 static void resume_b(struct timer *t) { sim_pause(w.c->world, w.b.proc, false); }
 
+/* Each election follows within the time for which a write waits for the mount, which never returns. */
+static void elections_do_not_restart_the_wait_for_a_mount(uint64_t seed)
+{
+    static const uint8_t data[WRITE_BYTES] = {1};
+    begin(seed, __func__, KV_COPIES_AUTO);
+    for (unsigned file = 0; file < w.empty / FILE_BYTES; file++) fill(create(name_of(file)), FILE_BYTES);
+    REQUIRE(ask(&w.b, (struct kv_op){.code = KV_RELEASE}) == 0);
+    sim_pause(w.c->world, w.b.proc, true);
+    const uint64_t paused_ms = now_ms();
+    for (unsigned file = 0; file < 8; file++) run(on_name(KV_UNLINK, name_of(file)));
+    for (unsigned election = 0; election < 3; election++) {
+        const int former = sim_leader(w.c);
+        node_transfer(w.c->servers[former].kv->node, 0);
+        sim_sleep(w.c, 1000);
+        REQUIRE(sim_leader(w.c) != former);
+        if (election < 2) sim_sleep(w.c, 8000);
+    }
+    const struct kv_op append = {
+        .code = KV_WRITE, .ino = create("new"), .flags = KV_AT_END, .data = {data, sizeof data}};
+    while (ask(&w.a, append) == 0) continue;
+    assert_int_equal(w.a.status, -ENOSPC);
+    assert_in_range(now_ms() - paused_ms, 25000, 38000);
+    resume_b(NULL);
+    end();
+}
+
 /* As after a power failure, nothing tells the idle mount that its leader is gone. */
 static void a_write_waits_for_a_mount_to_find_the_new_leader(uint64_t seed)
 {
@@ -1174,6 +1200,7 @@ SCENARIO(data_disks_count_through_restarts, 3)
 SCENARIO(a_recorder_pauses_briefly, 3)
 SCENARIO(an_idle_mount_keeps_nothing_after_an_election, 11)
 SCENARIO(a_write_waits_for_a_mount_to_find_the_new_leader, 4)
+SCENARIO(elections_do_not_restart_the_wait_for_a_mount, 1)
 SCENARIO(a_small_snapshot_makes_space_at_once, 3)
 SCENARIO(writes_end_a_few_segments_beyond_zero, 2)
 SCENARIO(dead_data_is_used_before_snapshots, 1)
@@ -1209,6 +1236,7 @@ int main(void)
         cmocka_unit_test(test_a_recorder_pauses_briefly),
         cmocka_unit_test(test_an_idle_mount_keeps_nothing_after_an_election),
         cmocka_unit_test(test_a_write_waits_for_a_mount_to_find_the_new_leader),
+        cmocka_unit_test(test_elections_do_not_restart_the_wait_for_a_mount),
         cmocka_unit_test(test_a_small_snapshot_makes_space_at_once),
         cmocka_unit_test(test_writes_end_a_few_segments_beyond_zero),
         cmocka_unit_test(test_dead_data_is_used_before_snapshots),

@@ -185,6 +185,13 @@ static void list_absent(struct kv_server *s, bool with_silent, struct buf *sessi
 
 void kv__orphans_elected(struct kv_server *s) { s->releases->expected_until = clock_now(s->clock) + RETURN_NS; }
 
+/* The wait counts from the mount's last sign of life in cluster time, which another election does not restart. */
+static bool is_expected(struct kv_server *s, uint64_t session)
+{
+    struct kv__session mount;
+    return kv__session_load(s->store->map, session, &mount) && kv__cluster_now(s) < mount.seen + RETURN_NS;
+}
+
 struct kv__orphans kv__orphans_expected(struct kv_server *s)
 {
     struct kv__orphans orphans = {0};
@@ -193,8 +200,11 @@ struct kv__orphans kv__orphans_expected(struct kv_server *s)
     struct omap *seen = omap_new();
     uint32_t budget = COUNTED_MAX;
     list_absent(s, false, &sessions);
-    for (struct reader in = reader_of(buf_slice(&sessions)); reader_left(&in);)
-        orphans.uncounted |= !fs_session_holdings(&s->store->fs, get_u64(&in), 0, seen, &budget, &orphans.held);
+    for (struct reader in = reader_of(buf_slice(&sessions)); reader_left(&in);) {
+        const uint64_t session = get_u64(&in);
+        if (is_expected(s, session))
+            orphans.uncounted |= !fs_session_holdings(&s->store->fs, session, 0, seen, &budget, &orphans.held);
+    }
     omap_free(seen);
     buf_free(&sessions);
     return orphans;
