@@ -16,15 +16,14 @@
 #include "util/signals.h"
 
 #define STEP_NS   (2 * NS_PER_MS)
-#define TIMEOUT_S 20u
-#define SILENCE_S 3u /* With -o quickstat, an absent cluster does not delay the upgrade of a package any longer. */
+#define TIMEOUT_S 20u /* as MOUNT_UPGRADE_TIMED_OUT says */
+#define SILENCE_S 3u  /* With -o quickstat, an absent cluster does not delay the upgrade of a package any longer. */
 
 static void block_signals(struct mount_upgrade *u, bool block)
 {
     const sigset_t all = signals_all_but_faults();
     if (u->signals_blocked == block) return;
     u->signals_blocked = block;
-    sigfillset(&all);
     pthread_sigmask(block ? SIG_BLOCK : SIG_UNBLOCK, &all, NULL);
 }
 
@@ -118,7 +117,7 @@ static void step(struct mount_upgrade *u)
     if (!mount_upgrade_requested(u->mount)) return abandon(u, "the command was interrupted");
     const char *obstacle = u->checker ? "the new program has not finished its test" : mount_upgrade_step(u->mount);
     if (!obstacle && u->signals_blocked) return replace_process(u);
-    if (obstacle && clock_now(u->clock) >= u->deadline) return abandon(u, "after %u seconds, %s", TIMEOUT_S, obstacle);
+    if (obstacle && clock_now(u->clock) >= u->deadline) return abandon(u, MOUNT_UPGRADE_TIMED_OUT "%s", obstacle);
     bool is_late = obstacle && clock_now(u->clock) >= u->deadline - (TIMEOUT_S - 1) * NS_PER_S;
     if (is_late && mount_silence(u->mount) >= SILENCE_S * NS_PER_S)
         return abandon(u, "the cluster is unavailable; repeat `quorumfs mount --upgrade` when it is back");

@@ -263,8 +263,8 @@ For *--upgrade*, programs pause only while the calls in flight end and the new p
 No call fails, and locks, their waiters, directory listings, refused pages of mappings and the process id stay as
 they are.
 
-If the new program fails its test, or the mount cannot become idle within 20 seconds, as without a
-quorum, the old process continues. The command then prints the reason and exits with 1.
+If the new program fails its test, or the mount cannot become idle in two attempts of 20 seconds, as
+without a quorum, the old process continues. The command then prints the reason and exits with 1.
 
 # FILES AND ATTRIBUTES
 

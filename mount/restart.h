@@ -68,6 +68,7 @@ void mount_ledger_unmap(struct mount_ledger *ledger);
  * begins with '+' if the new program has sent it, and with '-' if the old one continues. */
 #define MOUNT_UPGRADE_XATTR     "system.quorumfs.upgrade"
 #define MOUNT_UPGRADE_REPLY_MAX 8192u
+#define MOUNT_UPGRADE_TIMED_OUT "after 20 seconds, " /* begins the reason if the mount has not become idle */
 
 bool mount_upgrade_requested(const struct mount *m);
 /* Call it every few milliseconds. Returns NULL if the state can be saved now, and otherwise what is in the way. */

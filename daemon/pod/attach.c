@@ -21,7 +21,7 @@
 #define ASK_MS     5000U
 #define STOP_MS    5000U
 #define MOUNT_MS   60000U
-#define UPGRADE_MS 30000U
+#define UPGRADE_MS 50000U
 #define OPTIONS    "quickstat,wait=20s"
 
 /* The files of one mount. Without their first `root_length` bytes, the paths are those that the mount itself sees. */
