@@ -24,6 +24,7 @@ static void overflow_stack(void)
     for (;;) *(volatile char *)__builtin_alloca(STEP_BYTES) = 0;
 }
 
+/* NOLINTNEXTLINE(clang-diagnostic-reserved-identifier): the linker requires this name */
 void __wrap_mount__place_unmount(const char *point, dev_t device, bool abort);
 void __wrap_mount__place_unmount(const char *point, dev_t device, bool abort)
 {
