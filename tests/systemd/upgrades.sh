@@ -25,7 +25,7 @@ expect 0 "cannot mount with the option quickstat" on 2 "dpkg -i 0.9.0.deb"
 on 2 "sed -i s/,quickstat// /etc/fstab; systemctl daemon-reload; systemctl restart /mnt/quorumfs; grep -x shared /mnt/quorumfs/file"
 power_off 1 2
 
-for release in 0.10.0 0.9.0 0.8.0 0.7.0 0.6.0 0.5.0 0.4.0 0.3.0; do
+for release in 0.11.0 0.10.0 0.9.0 0.8.0 0.7.0 0.6.0 0.5.0 0.4.0 0.3.0; do
     say "an upgrade from $release under a writer on each machine"
     for n in 1 2 3; do create $n; done
     boot 1 2 3
