@@ -6,6 +6,8 @@
 #include <unistd.h>
 
 #include "admin/client/host/machine.h"
+#include "base/format.h"
+#include "util/text.h"
 
 static const char *host_in(const struct status *s, uint64_t id)
 {
@@ -21,6 +23,73 @@ const char *facts_host(const struct cluster_facts *f, uint64_t id, char out[IDEN
         if (!n->stranger) name = host_in(&n->status, id);
     if (name) snprintf(out, IDENTITY_NAME_MAX + 1, "%s", name);
     return name ? out : NULL;
+}
+
+static struct member_words words_of(struct buf *raw)
+{
+    struct member_words w;
+    struct buf escaped = {0};
+    for (size_t i = 0; i < raw->n; i++)
+        if (raw->p[i] == '`') raw->p[i] = '?';
+    text_escape(&escaped, buf_slice(raw), "");
+    size_t length = text_valid_prefix(slice_of(escaped.p, min_u64(escaped.n, sizeof w.text - 1)));
+    snprintf(w.text, sizeof w.text, "%.*s", (int)length, length ? (const char *)escaped.p : "");
+    buf_free(&escaped);
+    buf_free(raw);
+    return w;
+}
+
+static const struct node_facts *node_of(const struct cluster_facts *f, uint64_t id)
+{
+    for (unsigned i = 0; f && i < f->n; i++)
+        if (f->nodes[i].member.id == id && !f->nodes[i].stranger) return &f->nodes[i];
+    return NULL;
+}
+
+static bool has_remote_address(const struct node_facts *n, struct address *out)
+{
+    return address_parse(n->member.addr, out) && !address_is_loopback(n->member.addr);
+}
+
+static struct member_words any_name(const struct cluster_facts *f, const struct node_facts *n)
+{
+    char recorded[IDENTITY_NAME_MAX + 1];
+    struct buf name = {0};
+    struct address address;
+    if (facts_host(f, n->member.id, recorded))
+        put_bytes(&name, slice_str(recorded));
+    else if (has_remote_address(n, &address))
+        put_bytes(&name, slice_str(n->status.hostname ? n->status.hostname : address.host));
+    return words_of(&name);
+}
+
+struct member_words member_host(const struct cluster_facts *f, uint64_t id)
+{
+    const struct node_facts *own = node_of(f, id);
+    unsigned others = 0, namesakes = 0;
+    if (!own) return (struct member_words){""};
+    const struct member_words name = any_name(f, own);
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++) {
+        if (!n->is_member || n == own) continue;
+        others++;
+        namesakes += strcasecmp(any_name(f, n).text, name.text) == 0;
+    }
+    return others && namesakes == others ? (struct member_words){""} : name;
+}
+
+void member_put_id(struct buf *out, const struct cluster_facts *f, uint64_t id)
+{
+    const struct member_words host = member_host(f, id);
+    buf_printf(out, "%" PRIu64, id);
+    if (host.text[0]) buf_printf(out, " (%s)", host.text);
+}
+
+struct member_words member_label(const struct cluster_facts *f, uint64_t id)
+{
+    struct buf label = {0};
+    buf_printf(&label, "node ");
+    member_put_id(&label, f, id);
+    return words_of(&label);
 }
 
 void own_host_name(char out[IDENTITY_NAME_MAX + 1])

@@ -6,6 +6,20 @@
 
 /* Writes the name with which a member's machine joined and returns `out`, or returns NULL if no node knows it. */
 const char *facts_host(const struct cluster_facts *f, uint64_t id, char out[IDENTITY_NAME_MAX + 1]);
+
+/* Names for messages. They are valid UTF-8 without control characters, and have no backquote that could pass for the
+ * start of an advised command. `f` may be NULL. */
+struct member_words {
+    char text[4 * ADDR_MAX];
+};
+/* Returns the recorded name of a member's machine, else the one that its node reports, else the host in its address.
+ * It is empty if it would not tell the member apart: if all members share it, or if it has only a local address. */
+struct member_words member_host(const struct cluster_facts *f, uint64_t id);
+/* Returns "node 3 (cellar)", or "node 3" if the host is empty. */
+struct member_words member_label(const struct cluster_facts *f, uint64_t id);
+/* Appends the same without the word "node". */
+void member_put_id(struct buf *out, const struct cluster_facts *f, uint64_t id);
+
 /* Writes the host name of this machine, in the characters that an identity allows. */
 void own_host_name(char out[IDENTITY_NAME_MAX + 1]);
 /* Returns true if a node holds the CA, as after `init` or `join`, so that advice can use tokens. */

@@ -74,7 +74,7 @@ static bool note_presence(json_t *record, const struct problem *p, int64_t now)
     if (begins) json_set_number(record, "starts", (uint64_t)number(record, "starts") + 1);
     if (is_news) json_set_number(record, "grade", p->grade);
     json_set_number(record, "seen", (uint64_t)now);
-    json_object_set_new(record, "text", json_sprintf("%s%s", p->text, p->hosts));
+    set_text(record, "text", p->text);
     set_text(record, "phase", PRESENT);
     return is_news;
 }
@@ -145,8 +145,8 @@ char *alert_summary(const struct problems *current)
     struct buf line = {0};
     if (!worst) return str_printf("ok");
     size_t length = text_valid_prefix(slice_of(worst->text, strnlen(worst->text, SUMMARY_TEXT_MAX)));
-    buf_printf(&line, "%s: %.*s%s%s", worst->severity == SEVERITY_WARNING ? "warning" : problems_verdict(current),
-               (int)length, worst->text, worst->text[length] ? "..." : "", worst->hosts);
+    buf_printf(&line, "%s: %.*s%s", worst->severity == SEVERITY_WARNING ? "warning" : problems_verdict(current),
+               (int)length, worst->text, worst->text[length] ? "..." : "");
     if (current->n > 1) buf_printf(&line, ", and %zu more", current->n - 1);
     return (char *)line.p;
 }
@@ -156,11 +156,11 @@ void alert_print(FILE *to, json_t *state, const struct problems *current)
     fprintf(to, "%s\n", problems_verdict(current));
     problems_each(p, current)
     {
-        if (p->severity != SEVERITY_WARNING) fprintf(to, "%s%s\n", p->text, p->hosts);
+        if (p->severity != SEVERITY_WARNING) fprintf(to, "%s\n", p->text);
     }
     problems_each(p, current)
     {
-        if (p->severity == SEVERITY_WARNING) fprintf(to, "warning: %s%s\n", p->text, p->hosts);
+        if (p->severity == SEVERITY_WARNING) fprintf(to, "warning: %s\n", p->text);
     }
     for (size_t i = 0; i < json_array_size(records_of(state)); i++) {
         const json_t *record = json_array_get(records_of(state), i);

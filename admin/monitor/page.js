@@ -191,7 +191,7 @@ function drawHealth({ health, problems, warnings = [], findings = [], slow = [],
   document.querySelector("main").classList.toggle("stale", health === "disconnected");
   setList("problems", problems.map(withCommands));
   setList("warnings", warnings.map(withCommands));
-  setList("remedies", findings.map(f => [`${f.code} (${f.subject}): `, ...withCommands(f.remedy)]));
+  setList("remedies", findings.map(f => [`${f.code} (${f.label}): `, ...withCommands(f.remedy)]));
   setList("slow", slow);
 }
 

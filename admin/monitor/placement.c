@@ -2,6 +2,7 @@
 #include "admin/monitor/placement.h"
 
 #include "base/format.h"
+#include "admin/client/member_name.h"
 #include "admin/client/reports/copies.h"
 #include "admin/monitor/remedy.h"
 #include "util/json.h"
@@ -186,7 +187,7 @@ static void add_stuck_repair(struct problems *list, const struct cluster_facts *
     uint64_t fullest = stuck == KV_STUCK_SPACE ? safety_forecast(&view, NULL).fullest : 0;
     struct buf cause = {0};
     buf_printf(&cause, "%s", copies_obstacle(stuck));
-    if (fullest) buf_printf(&cause, " (fullest: node %" PRIu64 ")", fullest);
+    if (fullest) buf_printf(&cause, " (fullest: %s)", member_label(f, fullest).text);
     PROBLEM_ADD(list, REPAIR_STUCK, .detail = (const char *)cause.p, .remedy = remedy);
     buf_free(&cause);
 }
@@ -248,10 +249,12 @@ static struct problem_members find_fullest(const struct kv_copies_status *status
     return fullest;
 }
 
-static void name_fullest(struct buf *out, const struct problem_members *fullest)
+static void name_fullest(struct buf *out, const struct cluster_facts *f, const struct problem_members *fullest)
 {
-    for (unsigned i = 0; i < fullest->n; i++)
-        buf_printf(out, "%s%" PRIu64, i ? ", " : " (fullest: node ", fullest->ids[i]);
+    for (unsigned i = 0; i < fullest->n; i++) {
+        buf_printf(out, "%s", i ? ", " : " (fullest: node ");
+        member_put_id(out, f, fullest->ids[i]);
+    }
     buf_printf(out, ")");
 }
 
@@ -269,7 +272,7 @@ void placement_shortage(struct problems *list, const struct cluster_facts *f, co
     } else {
         struct problem_members fullest = find_fullest(status, copies);
         buf_printf(&cause, "too few members have disk space for %s", counted(copies, "copy", "copies").text);
-        name_fullest(&cause, &fullest);
+        name_fullest(&cause, f, &fullest);
         PROBLEM_ADD(list, CLUSTER_FULL, .detail = (const char *)cause.p, .remedy = remedy_for_space(f),
                     .fullest = fullest);
     }

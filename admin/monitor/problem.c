@@ -33,13 +33,41 @@ const char *problem_severity_name(enum problem_severity severity)
 
 /* ---- placeholders ---- */
 
-static void put_subject(struct buf *out, const struct problem_case *c)
+/* Without `f`, it names no hosts. */
+static void put_subject(struct buf *out, const struct cluster_facts *f, const struct problem_case *c)
 {
-    if (c->node) buf_printf(out, "node %" PRIu64, c->node->member.id);
-    if (c->peer) buf_printf(out, " and node %" PRIu64, c->peer->member.id);
+    if (c->node) buf_printf(out, "%s", member_label(f, c->node->member.id).text);
+    if (c->peer) buf_printf(out, " and %s", member_label(f, c->peer->member.id).text);
     if (c->kind) buf_printf(out, "%s%s", c->node ? " " : "", c->kind);
     if (c->name) buf_printf(out, " %s", c->name);
     if (!c->node && !c->kind) buf_printf(out, "cluster");
+}
+
+static void put_machine(struct buf *out, const struct cluster_facts *f, const struct node_facts *n,
+                        struct slice otherwise)
+{
+    const struct member_words host = member_host(n ? f : NULL, n ? n->member.id : 0);
+    put_bytes(out, host.text[0] ? slice_str(host.text) : otherwise);
+}
+
+static void put_absent(struct buf *out, const struct cluster_facts *f)
+{
+    const char *separator = ": ";
+    for (unsigned i = 0; f && i < f->n; i++) {
+        if (!f->nodes[i].is_member || f->nodes[i].answered) continue;
+        buf_printf(out, "%s%s", separator, member_label(f, f->nodes[i].member.id).text);
+        separator = ", ";
+    }
+}
+
+/* `ids` is a list such as "2,3". */
+static void put_ids(struct buf *out, const struct cluster_facts *f, const char *ids)
+{
+    uint64_t id;
+    for (char *end; (id = strtoull(ids, &end, 10)); ids = end + (*end == ',')) {
+        member_put_id(out, f, id);
+        if (*end == ',') buf_printf(out, ", ");
+    }
 }
 
 static void put_dir_option(struct buf *out, const struct node_facts *n)
@@ -70,13 +98,19 @@ static const char *plain_value(struct slice placeholder, const struct problem_ca
 }
 
 static void put_value(struct buf *out, struct slice placeholder, const struct problem_case *c,
-                      const struct problems *list)
+                      const struct problems *list, bool in_command)
 {
     if (is(placeholder, "subject")) {
-        put_subject(out, c);
+        put_subject(out, list->facts, c);
     } else if (is(placeholder, "node")) {
         check(c->node);
-        buf_printf(out, "%" PRIu64, c->node->member.id);
+        member_put_id(out, in_command ? NULL : list->facts, c->node->member.id);
+    } else if (is(placeholder, "its machine") || is(placeholder, "that machine")) {
+        put_machine(out, list->facts, c->node, placeholder);
+    } else if (is(placeholder, "absent")) {
+        put_absent(out, list->facts);
+    } else if (is(placeholder, "advice_ids")) {
+        put_ids(out, list->facts, c->advice);
     } else if (is(placeholder, "quoted")) {
         check(c->name);
         text_shell_inline(out, c->name);
@@ -109,7 +143,7 @@ static char *expand(const struct problems *list, const char *template, const str
         if (*at == '{') {
             const char *close = strchr(at, '}');
             check(close);
-            put_value(&raw, slice_of(at + 1, (size_t)(close - at - 1)), c, list);
+            put_value(&raw, slice_of(at + 1, (size_t)(close - at - 1)), c, list, command != NULL);
             at = close;
             continue;
         }
@@ -121,28 +155,6 @@ static char *expand(const struct problems *list, const char *template, const str
     put_u8(&escaped, 0);
     buf_free(&raw);
     return (char *)escaped.p;
-}
-
-/* ---- hosts ---- */
-
-static void put_host(struct buf *out, const struct cluster_facts *f, const struct node_facts *n)
-{
-    char name[IDENTITY_NAME_MAX + 1];
-    struct address address;
-    if (!f || !n) return;
-    const char *host = facts_host(f, n->member.id, name);
-    if (!host && address_parse(n->member.addr, &address)) host = address.host;
-    if (host && host[0]) buf_printf(out, "%s%s", out->n ? ", " : "", host);
-}
-
-static char *name_hosts(const struct problems *list, const struct problem_case *c)
-{
-    struct buf hosts = {0};
-    put_host(&hosts, list->facts, c->node);
-    put_host(&hosts, list->facts, c->peer);
-    char *text = expand(list, hosts.n ? " ({detail})" : "", &(struct problem_case){.detail = (const char *)hosts.p});
-    buf_free(&hosts);
-    return text;
 }
 
 /* ---- the list ---- */
@@ -160,8 +172,9 @@ void problems_add(struct problems *list, enum problem_code code, const struct pr
         .grade = found->grade,
         .event = found->event,
         .fullest = found->fullest,
-        .subject = expand(list, "{subject}", found),
-        .hosts = name_hosts(list, found),
+        .remedy_kind = found->remedy,
+        .subject = expand(&(struct problems){0}, "{subject}", found),
+        .label = expand(list, "{subject}", found),
         .text = expand(list, row->sentence, found),
         .remedy = expand(list, found->remedy == REMEDY_USUAL ? row->remedy : remedies[found->remedy], found),
     };
@@ -173,7 +186,7 @@ void problems_refer(struct problems *list, size_t index, enum problem_code cause
     struct problem *p = &list->v[index];
     free(p->remedy);
     p->remedy = expand(list, remedies[REMEDY_SOLVE_CAUSE], &(struct problem_case){.advice = rows[cause].code});
-    p->is_symptom = true;
+    p->remedy_kind = REMEDY_SOLVE_CAUSE;
 }
 
 void problems_remove(struct problems *list, size_t index)
@@ -182,7 +195,7 @@ void problems_remove(struct problems *list, size_t index)
     struct problem *p = &list->v[index];
     free(p->subject);
     free(p->text);
-    free(p->hosts);
+    free(p->label);
     free(p->remedy);
     list->n--;
     memmove(p, p + 1, (list->n - index) * sizeof *p);
@@ -220,7 +233,7 @@ static size_t urgency_of(const struct problem *p)
     };
     size_t rank = sizeof rising / sizeof *rising;
     while (rank && rising[rank - 1] != p->code) rank--;
-    return p->is_symptom ? 0 : (size_t)p->severity * PROBLEM_CODES + rank;
+    return p->remedy_kind == REMEDY_SOLVE_CAUSE ? 0 : (size_t)p->severity * PROBLEM_CODES + rank;
 }
 
 const struct problem *problems_worst(const struct problems *list)
@@ -258,9 +271,9 @@ json_t *problems_sentences(const struct problems *list, uint64_t node)
 
 static json_t *finding_json(const struct problem *p)
 {
-    return json_pack("{ss ss ss ss ss sb}", "code", problem_code_name(p->code), "severity",
-                     problem_severity_name(p->severity), "subject", p->subject, "text", p->text, "remedy", p->remedy,
-                     "clearable", p->event != 0);
+    return json_pack("{ss ss ss ss ss ss sb}", "code", problem_code_name(p->code), "severity",
+                     problem_severity_name(p->severity), "subject", p->subject, "label", p->label, "text", p->text,
+                     "remedy", p->remedy, "clearable", p->event != 0);
 }
 
 void problems_set_json(const struct problems *list, json_t *object)
@@ -288,5 +301,5 @@ void problems_print_warnings(FILE *to, const struct problems *list)
 void problems_print_remedies(FILE *to, const struct problems *list)
 {
     if (list->n) fputs("\nwhat to do:\n", to);
-    problems_each(p, list) fprintf(to, "  %s (%s): %s\n", problem_code_name(p->code), p->subject, p->remedy);
+    problems_each(p, list) fprintf(to, "  %s (%s): %s\n", problem_code_name(p->code), p->label, p->remedy);
 }

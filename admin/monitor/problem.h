@@ -49,9 +49,10 @@ struct problem {
     uint64_t node; /* the only member that it concerns, or 0 */
     uint64_t grade, event;
     struct problem_members fullest;
-    bool is_symptom; /* see problems_refer() */
-    char *subject, *text, *remedy;
-    char *hosts; /* the machines that it concerns, as " (host1, host2)", or "" */
+    enum problem_remedy remedy_kind;
+    char *subject; /* It has no host names, so that it stays the same when they become known or change. */
+    char *label;   /* the subject with the host names */
+    char *text, *remedy;
 };
 
 /* The machine on which the remedies are read. */

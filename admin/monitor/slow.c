@@ -1,6 +1,7 @@
 /* slow.c - see slow.h. */
 #include "admin/monitor/slow.h"
 
+#include "admin/client/member_name.h"
 #include "admin/monitor/report.h"
 #include "admin/monitor/space.h"
 #include "kv/space/safety.h"
@@ -95,15 +96,15 @@ static bool syncs_slowly(const struct cluster_facts *f, const struct node_facts 
 static void check_member(json_t *notes, const struct cluster_facts *f, const struct node_facts *n)
 {
     uint64_t id = n->member.id;
+    const struct member_words label = member_label(f, id);
     uint64_t backlog = f->leader < 0 ? 0 : status_link_to(&f->nodes[f->leader].status, id).backlog_seconds;
     if (status_nonzero(n->status.disk_slow))
-        json_array_append_new(notes, json_sprintf("node %" PRIu64 " reads slowly from its disk", id));
-    if (syncs_slowly(f, n))
-        json_array_append_new(notes, json_sprintf("node %" PRIu64 " writes slowly to its disk", id));
+        json_array_append_new(notes, json_sprintf("%s reads slowly from its disk", label.text));
+    if (syncs_slowly(f, n)) json_array_append_new(notes, json_sprintf("%s writes slowly to its disk", label.text));
     if (backlog * NS_PER_S > FORECAST_BACKLOG_MAX_MS * NS_PER_MS && !space_holds_back(n))
-        json_array_append_new(notes, json_sprintf("node %" PRIu64 " needs about %" PRIu64 " s to catch up, and "
+        json_array_append_new(notes, json_sprintf("%s needs about %" PRIu64 " s to catch up, and "
                                                   "cannot replace a failed member until then",
-                                                  id, backlog));
+                                                  label.text, backlog));
 }
 
 static void check_all(const struct findings *out, const struct cluster_facts *f)
@@ -123,7 +124,7 @@ void slow_problems(struct problems *list, const struct cluster_facts *f)
 
 json_t *slow_notes(const struct cluster_facts *f)
 {
-    struct problems ignored = {0};
+    struct problems ignored = {.facts = f};
     json_t *notes = json_array();
     check_all(&(struct findings){&ignored, notes}, f);
     problems_free(&ignored);

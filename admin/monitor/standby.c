@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "admin/client/member_name.h"
 #include "admin/client/words.h"
 #include "kv/proto/standby.h"
 #include "util/text.h"
@@ -28,15 +29,15 @@ const char *standby_with_copy(const struct cluster_facts *f)
 static void check_dialer(struct problems *list, const struct cluster_facts *f, const struct status_standby *standby,
                          const char *advice)
 {
-    char detail[sizeof "node 18446744073709551615 runs its transfers, and is no longer a member"];
     const struct node_facts *dialer = NULL;
     for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
         if (n->member.id == standby->dialer && n->is_member) dialer = n;
     if (!standby->dialer || (dialer && dialer->answered)) return;
-    snprintf(detail, sizeof detail, "node %" PRIu64 " runs its transfers, and %s", standby->dialer,
-             dialer ? "does not answer" : "is no longer a member");
+    char *detail = str_printf("%s runs its transfers, and %s", member_label(f, standby->dialer).text,
+                              dialer ? "does not answer" : "is no longer a member");
     PROBLEM_ADD(list, STANDBY_STOPPED, .kind = "standby", .name = standby->name, .detail = detail, .advice = advice,
                 .remedy = REMEDY_MOVE_DIALER);
+    free(detail);
 }
 
 /* Appends the option --dir of the machine that runs the transfers, if that belongs to this cluster. */

@@ -114,8 +114,8 @@ static void print_needs(const struct cluster_facts *f)
     for (unsigned i = 0; i < f->n; i++) {
         const struct node_facts *n = &f->nodes[i];
         if (status_nonzero(n->status.snapshot_lacks_bytes)) {
-            printf("\nnode %llu needs %s more disk space for its copy of the files.\n",
-                   (unsigned long long)n->member.id, shown_size(n->status.snapshot_lacks_bytes).text);
+            printf("\n%s needs %s more disk space for its copy of the files.\n",
+                   member_label(f, n->member.id).text, shown_size(n->status.snapshot_lacks_bytes).text);
         }
         if (!status_nonzero(n->status.lost_parts)) continue;
         if (!lost) printf("\n");

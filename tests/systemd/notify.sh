@@ -14,7 +14,7 @@ power_off 1
 boot 1
 healthy 1
 on 3 "systemctl stop quorumfs"
-eventually on 1 "grep 'node 3 does not answer' reports; tail -1 verdicts | grep -x 'degraded on host1'"
+eventually on 1 "grep 'node 3 (host3) does not answer' reports; tail -1 verdicts | grep -x 'degraded on host1'"
 on 3 "systemctl start quorumfs"
 eventually on 1 "tail -1 verdicts | grep -x 'ok on host1'"
 on 1 "systemctl disable --quiet --now quorumfs-notify.timer"

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "admin/client/identities/identity.h"
+#include "admin/client/member_name.h"
 #include "admin/client/words.h"
 #include "base/format.h"
 
@@ -73,10 +74,11 @@ char *diagnose_describe_view(const struct cluster_facts *f)
         uint64_t leader = status_or(n->status.leader, 0);
         if (!leader || !sees_majority(f, n)) continue;
         if (!answered(f, leader))
-            return str_printf("only followers are reachable from here; their leader is node %" PRIu64 " at %s", leader,
-                              status_shown(n->status.leader_addr));
+            return str_printf("only followers are reachable from here; their leader is %s at %s",
+                              member_label(f, leader).text, status_shown(n->status.leader_addr));
         if (leader == n->member.id)
-            return str_printf("node %" PRIu64 " is the leader, but most voters are not reachable from here", leader);
+            return str_printf("%s is the leader, but most voters are not reachable from here",
+                              member_label(f, leader).text);
     }
     return NULL;
 }

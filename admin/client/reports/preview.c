@@ -1,6 +1,7 @@
 /* preview.c - see preview.h. */
 #include "admin/client/reports/preview.h"
 
+#include "admin/client/member_name.h"
 #include "admin/client/reports/copies.h"
 #include "util/json.h"
 
@@ -129,15 +130,15 @@ void preview_suggest_copies(FILE *to, const struct cluster_facts *f)
 
 /* ---- objections ---- */
 
-static char *explain_quorum(const struct safety_view *v, const struct forecast *after)
+static char *explain_quorum(const struct cluster_facts *f, const struct safety_view *v, const struct forecast *after)
 {
     const struct safety_member *m = safety_member(v, after->limiting);
     struct words voters = counted(after->voters, "voter", "voters");
     if (!m) return str_printf("the cluster needs %u of its %s", after->voters / 2 + 1, voters.text);
     const char *fault = safety_node_fault(m->status);
     if (!fault) fault = m->silent ? "is not reachable from the leader" : "has not caught up";
-    return str_printf("the cluster needs %u of its %s, and node %" PRIu64 " %s", after->voters / 2 + 1, voters.text,
-                      m->id, fault);
+    return str_printf("the cluster needs %u of its %s, and %s %s", after->voters / 2 + 1, voters.text,
+                      member_label(f, m->id).text, fault);
 }
 
 char *preview_objection(const struct cluster_facts *f, const struct forecast_change *change)
@@ -150,7 +151,7 @@ char *preview_objection(const struct cluster_facts *f, const struct forecast_cha
     case FORECAST_OK:
         break;
     case FORECAST_NO_QUORUM:
-        return explain_quorum(&view, &after);
+        return explain_quorum(f, &view, &after);
     case FORECAST_UNREADABLE:
         return str_printf("%s of file data would have no reachable copy", sized(after.bytes_by_copies[0]).text);
     case FORECAST_TOO_FEW:
@@ -158,10 +159,11 @@ char *preview_objection(const struct cluster_facts *f, const struct forecast_cha
     case FORECAST_LOGS_FULL:
     case FORECAST_NO_SPACE:
         if (!after.limiting) return str_printf("writes would fail, because no storage member would have space");
-        return str_printf("writes would fail, because node %" PRIu64 " has too little disk space", after.limiting);
+        return str_printf("writes would fail, because %s has too little disk space",
+                          member_label(f, after.limiting).text);
     case FORECAST_NO_MEMORY:
-        return str_printf("writes would fail, because node %" PRIu64 " has no memory for more metadata",
-                          after.limiting);
+        return str_printf("writes would fail, because %s has no memory for more metadata",
+                          member_label(f, after.limiting).text);
     }
     return NULL;
 }

@@ -18,7 +18,7 @@ expect 1 "node 7 is not a member" ok_to_stop 7
 expect 1 "not ok to stop: the cluster needs 2 of its 3 voters" ok_to_stop 2 3
 expect 0 "^ok to stop" ok_to_stop host2 --wait 60s
 halt m2
-expect 1 '"ok": false.*node 2 does not answer' ok_to_stop 1 --json
+expect 1 '"ok": false.*node 2 .host2. does not answer' ok_to_stop 1 --json
 put_files outage 2
 expect 0 "warning: restarting node 3 interrupts the cluster.*node 2" as_host host3 join --dir m3 --http "$(addr 9)"
 ok_to_stop 1 --wait 90s &
@@ -40,7 +40,7 @@ is_reported() {
 }
 until_ok 30 is_reported
 expect 0 "^survives no failure" q status -C "$C"
-expect 1 "node 3 has too little disk space" ok_to_stop 2
+expect 1 "node 3 .host3. has too little disk space" ok_to_stop 2
 rm "$D/n3/other"
 ok_to_stop 2 --wait 60s
 

@@ -45,7 +45,7 @@ mv d2 away
 init --store d2 >/dev/null
 refute test -e d2
 until_ok 30 state_is d2 missing
-expect 1 "node 1 cannot use the disk $WORK/d2 \(missing\)" q status -C m1 --check
+expect 1 "node 1 [^ ]+ cannot use the disk $WORK/d2 \(missing\)" q status -C m1 --check
 mv away d2
 until_ok 60 q status -C m1 --check
 

@@ -32,7 +32,7 @@ umount m4
 say "the member that reaches both others leads"
 sever add 1 3
 until_ok 90 leads 2
-until_ok 30 reports "the link between node 1 and node 3 is down"
+until_ok 30 reports "the link between node 1 [^ ]* *and node 3 [^ ]* *is down"
 write m2/cut
 sever del 1 3
 healthy
@@ -42,14 +42,14 @@ until_ok 60 q transfer -C "$C" 2
 rate 2 5mbit
 (until [ -e stop ]; do write m2/slow; done) &
 load=$!
-until_ok 120 reports "the link of node 2 is much slower"
+until_ok 120 reports "the link of node 2 [^ ]* *is much slower"
 follows() { ! leads "$1"; }
 until_ok 60 follows 2
 touch stop
 until_ok 60 has_metric 10.77.0.2:7180 'link_impaired.node="2". 1'
 until_ok 60 has_metric 10.77.0.2:7180 'link_slow.node="2",peer="1". 1'
 until_ok 60 has_metric 10.77.0.1:7180 'link_slow.node="1",peer="3". 0'
-page_shows 10.77.0.1:7180 '#health' '^degraded$' '#problems' 'the link of node 2 is much slower' '#members .faulty' '^2\s'
+page_shows 10.77.0.1:7180 '#health' '^degraded$' '#problems' 'the link of node 2 [^ ]* *is much slower' '#members .faulty' '^2\s'
 rate 2 100mbit
 wait $load
 healthy

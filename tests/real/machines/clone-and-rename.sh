@@ -12,13 +12,13 @@ cp -a m3 clone
 clone=$!
 logged clone "connected to member 1"
 as_host attic up --dir m3
-until_ok 30 sh -c "'$QFS' status --check -C m1 | grep 'node 3 is cloned'"
+until_ok 30 sh -c "'$QFS' status --check -C m1 | grep 'node 3 .host3. is cloned'"
 halt m2
 q kv -C m1 put key 0
 losses=$(grep -c "connection to member 1 was lost" m3/log/n3.log || true)
 for n in $(seq 8); do sleep 0.5 && within 4 "$QFS" kv -C m1 put key "$n"; done
 expect '[01]' "^$losses$" grep -c "connection to member 1 was lost" m3/log/n3.log
-expect 1 "node 3 is cloned" q status --check -C m1
+expect 1 "node 3 .host3. is cloned" q status --check -C m1
 kill $clone
 
 say "both names of a renamed machine work, and its own name is never taken for another machine"

@@ -14,7 +14,7 @@ q kv -C m1 put key value
 
 q up --dir m3
 until_ok 20 follows_at 3
-until_ok 30 sh -c "'$QFS' status --check -C m1 | grep 'node 3 is cloned'"
+until_ok 30 sh -c "'$QFS' status --check -C m1 | grep 'node 3 .host3. is cloned'"
 follows_at 3
 kill $clone
 healthy

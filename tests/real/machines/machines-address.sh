@@ -86,7 +86,7 @@ for n in 1 2 3 4; do
     ip address add "10.2.0.$n/32" dev lo
 done
 expect 1 "no longer has the address of node 1, 10.1.0.1:7100" q address --dir m1
-expect 3 "no longer has the address of node 2, 10.1.0.2:7100" q status -C m2
+expect 3 "no longer has the address of node 2[^,]*, 10.1.0.2:7100" q status -C m2
 halt m3
 expect 1 "no longer has the address of node 3.*quorumfs address" q up --dir m3
 expect 0 "quorumfs address NEW_ADDRESS --peer 10.2.0.1:7100" q address 10.2.0.1 --dir m1

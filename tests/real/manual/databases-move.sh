@@ -56,4 +56,4 @@ for database in "${databases[@]}"; do
 done
 expect 0 'status.OK$' on 2 "sql mariadb 'check table t extended'"
 for database in wal delete; do expect 0 '^ok$' on 2 "sql $database 'pragma integrity_check'"; done
-expect 1 'node 1 does not answer' on 3 "quorumfs status --check"
+expect 1 'node 1 .host1. does not answer' on 3 "quorumfs status --check"

@@ -41,25 +41,25 @@ expect 1 "failed with status 75" tick
 q up --dir m2 >/dev/null
 healthy
 rm mail-is-down
-reports "^ended: node 2 does not answer (host2)"
+reports "^ended: node 2 (host2) does not answer"
 until_ok 30 is_silent
 
 say "a dead disk is reported once"
 halt m3
 umount "$D/store3.2"
 q up --dir m3 >/dev/null
-until_ok 60 reports "node 3 cannot use the disk $D/store3.2"
+until_ok 60 reports "node 3 (host3) cannot use the disk $D/store3.2"
 until_ok 30 is_silent
 
 say "a second fault is reported during the first"
 halt m2
-reports "^Subject: .*: degraded: node 2 does not answer (host2), and . more"
+reports "^Subject: .*: degraded: node 2 (host2) does not answer, and . more"
 expect 0 "cannot use the disk" cat last
 
 say "the members of node.conf are used without -C, and a check that cannot run is reported"
 printf '%s\n' "NOTIFY='cat >last'" "CLUSTER=1=$(addr 1)" "IDENTITY=$WORK/m1/tls/node.pem" >node.conf
 q notify --config node.conf --state other
-expect 0 "node 2 does not answer" cat last
+expect 0 "node 2 (host2) does not answer" cat last
 echo "IDENTITY=$WORK/absent" >>node.conf
 q notify --config node.conf --state other
 expect 0 "cannot check the cluster" cat last

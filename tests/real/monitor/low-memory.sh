@@ -9,7 +9,7 @@ MIB=1048576
 make_cluster node node witness
 witness=$(cat m3/n3/lock)
 usage() { echo $(($(awk -v key="$1:" '$1 == key { print $2 }' "/proc/$2/status") * 1024)); }
-is_low() { q status --check -C "$C" | grep -q "node $1 is low on memory"; }
+is_low() { q status --check -C "$C" | grep -q "node $1 [^ ]* *is low on memory"; }
 runs() { ! flock --shared --nonblock "$1" true; }
 # Adds about 2 MB of metadata.
 grow() {

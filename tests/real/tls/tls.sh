@@ -84,7 +84,7 @@ issue writer read-write
 kill -HUP "$(cat m.pid)"
 wait $blocked
 umount "$M"
-expect 0 "certificate of node 1 expires" q status -C "$C"
+expect 0 "certificate of node 1 [^ ]* *expires" q status -C "$C"
 mv n1.pem n1-old.pem
 echo garbage >n1.pem
 kill -HUP "$(pid_of 1)"

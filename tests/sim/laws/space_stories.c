@@ -478,7 +478,7 @@ static void stuck_repair_names_the_lack_of_space(uint64_t seed)
     story_strike(w, 4, FAULT_SWITCHED_OFF);
     story_set_copies(w, KV_COPIES_ALL);
     laws_sleep(w, 90000);
-    REQUIRE(w, laws_reports(w, PROBLEM_REPAIR_STUCK, 0, "too little free space (fullest: node 3)"));
+    REQUIRE(w, laws_reports(w, PROBLEM_REPAIR_STUCK, 0, "too little free space (fullest: node 3 (server3))"));
     REQUIRE(w, laws_reports(w, PROBLEM_NODE_DOWN, 4, ""));
     story_end(w);
 }
@@ -496,7 +496,7 @@ static void member_without_a_store_lacks_space_and_has_not_stalled(uint64_t seed
     REQUIRE(w, laws_inject_lasting(w, story_machine(w, 2), FAULT_STORE_DEAD));
     story_write(w, FILE_BYTES);
     for (unsigned i = 0; i < 90; i++, laws_sleep(w, 1000)) REQUIRE(w, !laws_reports(w, PROBLEM_FETCH_STALLED, 2, ""));
-    REQUIRE(w, laws_reports(w, PROBLEM_REPAIR_STUCK, 0, "too little free space (fullest: node 2)"));
+    REQUIRE(w, laws_reports(w, PROBLEM_REPAIR_STUCK, 0, "too little free space (fullest: node 2 (server2))"));
     sim_disk_occupy(disk_of(w, 2), 0);
     laws_end_faults(w, UINT64_MAX);
     story_end(w);

@@ -237,36 +237,36 @@ static void test_only_complete_voters_count_for_surviving(void **state)
 
 static void test_a_cluster_that_hangs_is_unavailable(void **state)
 {
-    expect_verdict("", "", "log_blocked 1", "degraded", "node 3 has a full disk");
+    expect_verdict("", "", "log_blocked 1", "degraded", "node 3 (c) has a full disk");
     expect_verdict("", "", "disk_full 1", "ok", NULL);
     expect_verdict("", "disk_full 1", "disk_full 1", "degraded", "writes fail");
-    expect_verdict("", NULL, "disk_full 1", "degraded", "node 2 does not answer");
+    expect_verdict("", NULL, "disk_full 1", "degraded", "node 2 (b) does not answer");
     expect_verdict("", NULL, "log_blocked 1", "unavailable", "disk space");
     expect_verdict("", "snapshot_lacks_bytes 5", "log_blocked 1", "unavailable", "disk space");
-    expect_verdict("", "forked 1", "", "degraded", "node 2 has acknowledged writes that the leader lacks");
+    expect_verdict("", "forked 1", "", "degraded", "node 2 (b) has acknowledged writes that the leader lacks");
     expect_verdict("commit_stalled 1", "", "", "unavailable", "cannot commit");
 }
 
 static void test_a_member_that_lacks_data_degrades_the_cluster(void **state)
 {
     expect_verdict("", "", "file_data complete\nmissing_bytes 0\nbehind_seconds 9", "ok", NULL);
-    expect_verdict("missing_bytes 3221225472", "", "", "degraded", "node 1 lacks 3.0G of file data");
+    expect_verdict("missing_bytes 3221225472", "", "", "degraded", "node 1 (a) lacks 3.0G of file data");
     expect_verdict("", "", "missing_bytes 1\nrefill_seconds 119", "degraded",
                    "lacks 1 byte of file data, about 119 s left");
     expect_verdict("", "", "missing_bytes 1\nrefill_seconds 600", "degraded", "about 10 min left");
     expect_verdict("", "", "missing_bytes 1\nrefill_seconds 100000", "degraded", "about 28 h left");
-    expect_verdict("", "file_data checking", "", "degraded", "node 2 is checking");
-    expect_verdict("", "snapshot_blocks_left 1", "", "degraded", "node 2 is receiving a snapshot");
-    expect_verdict("", "behind_seconds 10", "", "degraded", "node 2 lags");
-    expect_verdict("peer.3 snapshot 0 recent", "", "", "degraded", "node 3 lags");
+    expect_verdict("", "file_data checking", "", "degraded", "node 2 (b) is checking");
+    expect_verdict("", "snapshot_blocks_left 1", "", "degraded", "node 2 (b) is receiving a snapshot");
+    expect_verdict("", "behind_seconds 10", "", "degraded", "node 2 (b) lags");
+    expect_verdict("peer.3 snapshot 0 recent", "", "", "degraded", "node 3 (c) lags");
 }
 
 static void test_the_majority_decides_which_clock_is_wrong(void **state)
 {
     expect_verdict("clock 1050", "clock 950", "", "ok", NULL);
-    expect_verdict("clock 1000", "clock 1000", "clock 1061", "degraded", "node 3 has a clock that is 61 s ahead");
-    expect_verdict("clock 100", "clock 1000", "", "degraded", "node 1 has a clock that is 900 s behind");
-    expect_verdict("clock 100", "clock 100", "clock 1000", "degraded", "node 3 has a clock that is 900 s ahead");
+    expect_verdict("clock 1000", "clock 1000", "clock 1061", "degraded", "node 3 (c) has a clock that is 61 s ahead");
+    expect_verdict("clock 100", "clock 1000", "", "degraded", "node 1 (a) has a clock that is 900 s behind");
+    expect_verdict("clock 100", "clock 100", "clock 1000", "degraded", "node 3 (c) has a clock that is 900 s ahead");
     expect_verdict("clock 100", "clock 100", "clock 100", "degraded", "this machine has a clock that is 900 s ahead");
 }
 
@@ -356,7 +356,7 @@ static void test_only_a_missing_copy_degrades_the_cluster(void **state)
     s.members[2].state = KV_MEMBER_DRAINING;
     expect_copies_problem(&s, NULL);
     s.members[2].stuck = KV_STUCK_SPACE;
-    expect_copies_problem(&s, "the data of node 3 cannot move: the other members have too little free space");
+    expect_copies_problem(&s, "the data of node 3 (c) cannot move: the other members have too little free space");
     s.short_bytes = MIB;
     expect_copies_problem(&s, "1.0M of file data has fewer than 2 copies");
     s.bytes_by_copies[0] = MIB;
@@ -364,18 +364,20 @@ static void test_only_a_missing_copy_degrades_the_cluster(void **state)
     s = two_copies();
     s.avail_bytes = 0;
     s.members[1].free_bytes = MIB;
-    expect_copies_problem(&s, "writes fail, because too few members have disk space for 2 copies (fullest: node 1, 3)");
+    expect_copies_problem(
+        &s, "writes fail, because too few members have disk space for 2 copies (fullest: node 1 (a), 3 (c))");
     s.placing = false;
     s.settings.copies = KV_COPIES_AUTO;
     s.effective = 3;
     s.members[0].free_bytes = MIB;
-    expect_copies_problem(&s, "writes fail, because too few members have disk space for 3 copies (fullest: node 3)");
+    expect_copies_problem(&s,
+                          "writes fail, because too few members have disk space for 3 copies (fullest: node 3 (c))");
     s.settings.min = 3;
     s.members[0].reachable = false;
     expect_copies_problem(&s, "writes fail, because they need 3 copies and too few members are running");
     expect_verdict("", "disk.1 retiring 9 5 1 /a", "", "ok", NULL);
     expect_verdict("", "disk.1 missing 0 0 0 /my disk", "", "degraded",
-                   "node 2 cannot use the disk /my disk (missing)");
+                   "node 2 (b) cannot use the disk /my disk (missing)");
 }
 
 static void test_copies_and_disks_are_served(void **state)
