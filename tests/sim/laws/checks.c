@@ -116,11 +116,14 @@ static bool was_damaged_before(struct laws *w, struct laws_file *f, uint64_t tim
 
 /* ---- law 1 ---- */
 
-/* A copy can begin on one store and end on another, and compaction and moves leave out a damaged block. */
+/* A copy can begin on one store and end on another, and compaction and moves leave out a damaged block. A band
+ * that changes its code despite lost data leaves gaps in the new columns or copies. */
 static bool has_partial_copy(struct laws *w, struct laws_file *f)
 {
+    const struct band band = laws_band_of(w, f);
     struct laws_block b;
     bool was_damaged = false;
+    if (band.excused.n && band.former_k) return true;
     laws_each_machine(m, w) was_damaged |= laws_copy_on(f, m)->damaged_at != 0;
     laws_each_machine(m, w)
     {
