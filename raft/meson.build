@@ -43,6 +43,7 @@ raft_sources = files(
   'data/share.c',
   'data/stripe.c',
   'data/surplus.c',
+  'data/vacancy.c',
   'links/backlog.c',
   'links/channel.c',
   'links/link.c',

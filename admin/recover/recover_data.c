@@ -133,6 +133,13 @@ static struct node_range share_of(const struct band *b, uint64_t id, struct node
     return stripe_column((struct stripe){whole, b->code.k}, band_column_in(&b->holders, &b->code, id));
 }
 
+static bool has_keeper_among(const struct band *b, const struct band_members *members)
+{
+    for (uint32_t i = 0; i < b->keepers.n; i++)
+        if (band_has(members, b->keepers.ids[i])) return true;
+    return false;
+}
+
 /* The target gets its share. If the directories have enough columns but the members do not, it also gets the rest of
  * the data. A later directory may complete what --copy-to cannot rebuild, so that takes every column that it finds. */
 static void complete_stripe(struct transfer *t, const struct band *b, struct node_range whole)
@@ -146,7 +153,7 @@ static void complete_stripe(struct transfer *t, const struct band *b, struct nod
         const uint32_t lost = find_range(t, whole, NOTE | (r->elsewhere.n ? PRESUME : REBUILD));
         const uint32_t smallest_column = stripe_column((struct stripe){whole, BAND_K_MAX}, BAND_K_MAX - 1).n;
         if (is_stranded && lost < smallest_column) take_rest(t, whole, share, REBUILD);
-    } else if (lacking || (is_stranded && share.n)) {
+    } else if (lacking || (is_stranded && (share.n || !has_keeper_among(b, &r->members)))) {
         const uint32_t absent = lacking + take_rest(t, whole, share, REBUILD);
         if (absent) gather_parity(t, whole, share);
         r->absent += absent;

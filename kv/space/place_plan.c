@@ -67,11 +67,14 @@ static plan_set charged_holders(const struct plan *p, const struct plan_band *b)
     return b->holders & (plan_set) ~(is_served_by(b, p->budget.all) ? waiting : waiting & ~p->budget.complete);
 }
 
-/* A change of code may be taken back, so the space that it frees is not offered before it has settled. */
+/* A change of code may be taken back, so the space that it frees is not offered before it has settled. While data of
+ * the band is lost, the old columns stay even then. */
 static void charge(const struct plan *p, const struct plan_band *b, uint64_t assigned[RAFT_PEERS_MAX])
 {
     const plan_set holders = charged_holders(p, b);
     plan_for_each(m, holders) assigned[m] += b->bytes;
+    if (b->excused && b->former_k && b->kept_k)
+        plan_for_each(m, b->keepers) assigned[m] += plan_share(plan_live(b), b->former_k);
     if (!plan_recodes(b)) return;
     plan_for_each(m, b->keepers) assigned[m] += plan_minus(plan_kept_bytes(b), holders & plan_one(m) ? b->bytes : 0);
 }
@@ -540,10 +543,12 @@ static bool begin_recoding(struct plan *p, struct recoding *r, const struct plan
 }
 
 /* Takes a change back if it has lost a holder, even one that has confirmed, because it would settle with less
- * redundancy than the keepers have. If only the new code can still be read, the change goes on without that holder. */
+ * redundancy than the keepers have. If only the new code can still be read, the change goes on without that holder.
+ * If the members are too few for either code, the band gets copies. */
 static void watch_recoding(struct plan *p, const struct plan_band *b)
 {
-    const plan_set sound = sound_holders(p, b) & p->budget.present & ~b->excused, done = b->confirmed & sound;
+    const plan_set objecting = recode_is_repair(p, b, b->k) ? 0 : b->excused;
+    const plan_set sound = sound_holders(p, b) & p->budget.present & ~objecting, done = b->confirmed & sound;
     if (!can_act(p) || (sound == b->holders && !b->departed)) return;
     if (!is_served_by(b, p->budget.present) && band_equivalent(b->k, plan_count(done))) {
         act(p, b->first, b->last, done, b->k);
@@ -551,7 +556,12 @@ static void watch_recoding(struct plan *p, const struct plan_band *b)
     }
     plan_set holders = b->keepers;
     plan_for_each(m, p->budget.eligible) holders |= band_equivalent(b->kept_k, plan_count(holders)) ? 0 : plan_one(m);
-    if (band_equivalent(b->kept_k, plan_count(holders))) act(p, b->first, b->last, holders, b->kept_k);
+    if (band_equivalent(b->kept_k, plan_count(holders)))
+        act(p, b->first, b->last, holders, b->kept_k);
+    else if (b->departed && b->holders && plan_count(b->holders) >= b->k)
+        act(p, b->first, b->last, b->holders, b->k);
+    else if (b->departed && p->budget.eligible)
+        act(p, b->first, b->last, first_holders(p, plan_live(b)), 0);
 }
 
 /* A band that is due for fewer columns is mended by that change. Returns false if it has to be mended as it is. */
@@ -564,7 +574,7 @@ static bool narrow(struct plan *p, struct recoding *r, const struct plan_band *b
     if (options.stuck) {
         if (!plan_is_too_wide(p, b) || p->budget.eligible & ~b->holders) return false;
         /* No wait brings lost data back, so it is an obstacle only to the members that hold the rest of its band. */
-        const bool is_lost = b->excused || is_partly_lost(p, b);
+        const bool is_lost = options.stuck == KV_STUCK_SOURCE && (b->excused || is_partly_lost(p, b));
         if (!r->running && (leaving || !is_lost)) note_stuck(p, b, leaving, options.stuck);
         return !b->departed;
     }
@@ -573,8 +583,9 @@ static bool narrow(struct plan *p, struct recoding *r, const struct plan_band *b
     return true;
 }
 
-/* After a recovery, the members may be too few for a band's code, so that it could never be assigned again. As copies
- * it counts once `recover --copy-to` has completed it. Until then its holders are excused, which keeps all columns. */
+/* After a loss, the members may be too few for a band's code, so that it could never be assigned again. As copies, what
+ * is left of it regains its redundancy, and the excused holders keep all columns. A holder needs space for all data
+ * and for the parity that may return to it. Without such a member, the code stays until more columns are offered. */
 static void abandon_code(struct plan *p, const struct plan_band *b)
 {
     plan_set holders = 0;
@@ -582,7 +593,7 @@ static void abandon_code(struct plan *p, const struct plan_band *b)
     if (!b->departed || (b->k && plan_count(b->holders) >= b->k) || !can_act(p) || is_taken(p, b)) return;
     plan_for_each(m, p->budget.eligible & p->budget.reachable)
     {
-        if (budget_usable(&p->budget, m) >= p->band_total) holders |= plan_one(m);
+        if (budget_usable(&p->budget, m) / 2 >= p->band_total) holders |= plan_one(m);
     }
     if (holders) act(p, b->first, b->last, holders, 0);
 }

@@ -23,6 +23,7 @@ struct plan_band {
     uint64_t coded_live; /* its live bytes, if `k` is not 0 */
     uint64_t born_s;
     uint8_t k, kept_k;               /* of the holders and the keepers; 0 for copies */
+    uint8_t former_k;                /* see struct band */
     uint8_t columns[RAFT_PEERS_MAX]; /* by member; band_kept_column(), or UINT8_MAX */
     plan_set holders, confirmed, keepers;
     plan_set copies;     /* see band_copies() */

@@ -1,7 +1,10 @@
 /* place_recode.c - see place_recode.h.
  *
  * A change to a larger K frees space, so it may use the members' reserves. A change to a smaller K or to copies takes
- * space. It leaves some for writes, unless the members are too few for the old code and all data fits in the new. */
+ * space. It leaves some for writes, unless the members are too few for the old code and all data fits in the new.
+ *
+ * A band with lost data changes only to regain its redundancy. Its old columns then stay beside the new ones, because
+ * `recover --copy-to` may yet complete them, and the change leaves space for the data that this would bring back. */
 #include "kv/space/place_recode.h"
 
 enum {
@@ -86,13 +89,27 @@ static plan_set squeezed(const struct budget *b)
     return members;
 }
 
+/* A keeper that is merely draining still has its columns, which would leave the cluster with it. */
+bool recode_is_repair(const struct plan *p, const struct plan_band *b, unsigned k)
+{
+    const plan_set remaining = b->keepers & (p->budget.eligible | p->budget.reachable);
+    return k < b->kept_k && plan_count(remaining) < plan_width(p, b->kept_k);
+}
+
+/* If the members have too few counted columns, one that offers more may have the rest. */
+static bool has_source(const struct plan *p, const struct plan_band *b, unsigned k)
+{
+    const struct budget *budget = &p->budget;
+    if (plan_equivalent(b, b->copies & b->keepers & budget->reachable)) return !b->excused || recode_is_repair(p, b, k);
+    return b->offered & budget->reachable && !plan_equivalent(b, b->copies) && recode_is_repair(p, b, k);
+}
+
 struct recode_options recode_options(const struct recoding *r, const struct plan_band *b, unsigned k)
 {
     const struct plan *p = r->plan;
     const struct budget *budget = &p->budget;
     check(b->proven && !plan_recodes(b));
-    if (b->excused || !plan_equivalent(b, b->copies & b->keepers & budget->reachable))
-        return (struct recode_options){.stuck = KV_STUCK_SOURCE};
+    if (!has_source(p, b, k)) return (struct recode_options){.stuck = KV_STUCK_SOURCE};
     /* With a code that needs every running member, none could be replaced until the absent one returns. */
     const bool takes_all = plan_count(budget->eligible & budget->reachable) <= plan_width(p, k);
     if (k > b->k && takes_all && budget->eligible & ~budget->reachable & ~budget->out && !r->ignores_age)
@@ -108,6 +125,7 @@ struct recode_options recode_options(const struct recoding *r, const struct plan
         const uint64_t old = b->holders & plan_one(m) ? b->bytes : 0, peak = budget->assigned[m] + share;
         const uint64_t capacity = plan_minus(budget->members[m].capacity, k > b->k ? 0 : 2 * budget->segment_bytes);
         if (peak > capacity || (share > old && peak - old > limit_of(r, b, k, m))) continue;
+        if (b->excused && peak + budget->members[m].lost_bytes > limit_of(r, b, k, m)) continue;
         options.takers |= plan_one(m);
         const uint64_t unused = plan_minus(budget->members[m].free_bytes, budget_cramped_bytes(budget));
         const bool fits_beside = peak + r->overlap[m] <= capacity && p->incoming[m] + share <= unused;

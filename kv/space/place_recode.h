@@ -30,6 +30,8 @@ void recode_note_running(struct recoding *r, const struct plan_band *b);
 /* Returns the K that the band should have, or 0 for copies. */
 unsigned recode_wanted(const struct recoding *r, const struct plan_band *b);
 bool recode_is_old(const struct plan *p, const struct plan_band *b);
+/* Returns whether a change to this K is due because keepers are gone. Only such a change is made despite lost data. */
+bool recode_is_repair(const struct plan *p, const struct plan_band *b, unsigned k);
 struct recode_options recode_options(const struct recoding *r, const struct plan_band *b, unsigned k);
 /* Returns whether the open range should become a band, so that it can be coded. */
 bool recode_wants_cut(const struct plan *p);

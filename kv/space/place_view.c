@@ -292,6 +292,7 @@ static struct plan_band load_band(const struct place_view *v, const struct omap 
                           .born_s = row.born_s,
                           .k = row.code.k,
                           .kept_k = row.kept_code.k,
+                          .former_k = row.former_k,
                           .last = last,
                           .holders = holders,
                           .confirmed = set_of(v, &row.confirmed),

@@ -10,6 +10,7 @@
 
 #include <inttypes.h>
 
+#include "raft/data/vacancy.h"
 #include "raft/log/damage/redundancy.h"
 
 #define DAY_S           (UINT64_C(24) * 3600)
@@ -171,7 +172,8 @@ static uint64_t last_entry(const struct node_data *nd) { return min_u64(nd->scru
  * that the node had at its start may have freed data, even one after the end of a resumed pass. */
 static bool must_wait(const struct node_data *nd)
 {
-    if (nd->scrub.repair.due && data__view(nd).applied < min_u64(nd->scrub.recovered, log_last(nd->log))) return true;
+    const bool asks_peers = nd->scrub.repair.due || nd->scrub.phase == SCRUB_VACANT;
+    if (asks_peers && data__view(nd).applied < min_u64(nd->scrub.recovered, log_last(nd->log))) return true;
     return data_installing(nd) || min_u64(data__view(nd).applied, log_durable(nd->log)) < last_entry(nd);
 }
 
@@ -224,14 +226,32 @@ static void omit_unfetched(struct node_data *nd)
     s->nbatch = kept;
 }
 
+static void check_vacant(struct node_data *nd)
+{
+    struct scrub *s = &nd->scrub;
+    struct ranges vacant = {0};
+    s->next.index = data__vacant_ranges(nd, s->next.index, last_entry(nd), &vacant);
+    s->verify.disk_bytes = data_ranges_bytes(&vacant);
+    for (size_t i = 0; i < vacant.n; i++)
+        repair_submit(nd->queue,
+                      (struct repair_request){.cause = REPAIR_SCRUB, .range = vacant.v[i], .forwards = true});
+    free(vacant.v);
+    if (vacant.n) return;
+    if (s->next.index > last_entry(nd)) {
+        s->phase = SCRUB_CHECKPOINT;
+        s->verify.checkpoint = data__view(nd).checkpoint;
+        s->verify.page = 0;
+    }
+    proceed(nd);
+}
+
 static void check_data(struct node_data *nd)
 {
     struct scrub *s = &nd->scrub;
     record_progress(nd);
     if (s->next.index > last_entry(nd)) {
-        s->phase = SCRUB_CHECKPOINT;
-        s->verify.checkpoint = data__view(nd).checkpoint;
-        s->verify.page = 0;
+        s->phase = SCRUB_VACANT;
+        s->next = (struct log_position){0}; /* The record stays at the end, so a restart repeats only this phase. */
         proceed(nd);
         return;
     }
@@ -315,6 +335,7 @@ static bool needs_repair(void *arg, struct node_range damaged)
 {
     struct node_data *nd = arg;
     uint64_t until;
+    if (nd->scrub.phase == SCRUB_VACANT) return is_live(nd, damaged);
     bool wanted = is_live(nd, damaged) && data__keeps(nd, damaged.index, &until) && !data__share_excludes(nd, damaged),
          replayed = damaged.index > data__view(nd).checkpoint;
     if (is_absent(nd, damaged)) return wanted;
@@ -341,7 +362,8 @@ static void on_result(void *arg, const struct repair_result *result)
     struct node_range range = result->part.range;
     if (result->outcome == REPAIR_STORED) count_repairs(nd, 1);
     if (!reasons[result->outcome] || !is_live(nd, range)) return;
-    if (result->outcome != REPAIR_LOST && !result->part.corrupt) data__holding_damaged(nd, range.index, 0);
+    if (result->outcome != REPAIR_LOST && !result->part.corrupt && !result->part.forwards)
+        data__holding_damaged(nd, range.index, 0);
     if (awaits_refill(nd, result)) return;
     r->only_lost &= result->outcome == REPAIR_LOST;
     r->reason = reasons[result->outcome];
@@ -391,6 +413,8 @@ static void start_operation(struct node_data *nd)
         repair_batch(nd);
     } else if (s->phase == SCRUB_DATA) {
         check_data(nd);
+    } else if (s->phase == SCRUB_VACANT) {
+        check_vacant(nd);
     } else {
         check_checkpoint(nd);
     }

@@ -1,13 +1,14 @@
 /* scrub.h - background verification and repair of one node's disk.
  *
  * A pass checks `meta`, then the data in log order, then the checkpoint. It has one batch in flight at a time.
- * The ranges of a batch that fails its check go to the repair queue. */
+ * The ranges of a batch that fails its check go to the repair queue. After its own data, the node reads what is in no
+ * member's share (vacancy.h), and stores none of that. */
 #ifndef QFS_RAFT_DATA_SCRUB_H
 #define QFS_RAFT_DATA_SCRUB_H
 
 #include "raft/data/ranges.h"
 
-enum scrub_phase { SCRUB_META, SCRUB_DATA, SCRUB_CHECKPOINT, SCRUB_SETTLE };
+enum scrub_phase { SCRUB_META, SCRUB_DATA, SCRUB_VACANT, SCRUB_CHECKPOINT, SCRUB_SETTLE };
 
 struct scrub_repair {
     bool due;             /* The batch has failed its check. */

@@ -1,6 +1,7 @@
 /* surplus.c - see surplus.h. */
 #include "raft/log/space/drop.h"
 #include "raft/data/data_priv.h"
+#include "raft/data/vacancy.h"
 
 #define STEP_ENTRIES 4096u
 #define TRIM_COST    16u /* A search for the share of an entry counts as so many entries. */
@@ -8,6 +9,7 @@
 #define POLL_NS      (100 * NS_PER_MS)
 #define REVIEW_NS    (1 * NS_PER_S)
 #define OFFER_BANDS  256u /* examined per second */
+#define OFFER_RANGES 4096u
 #define SPANS_MAX    4096u
 
 static struct index_span *top(const struct surplus *s)
@@ -273,6 +275,16 @@ static bool is_out_of_reach(const struct node_data *nd, const struct band *b)
     return b->keepers.n && copies.n && !band_has(&copies, nd->cfg->id) && !band_copies_among(b, &heard);
 }
 
+/* Advances the search through the band. */
+static bool has_offer(struct node_data *nd, const struct band *b, uint32_t *budget)
+{
+    const struct band_members copies = band_copies(b);
+    if (band_has(&b->keepers, nd->cfg->id) && band_has(&copies, nd->cfg->id) && data__is_stranded(nd, b))
+        return data__finds_other_column(nd, b, &nd->surplus.offered, budget);
+    nd->surplus.offered = b->last;
+    return is_out_of_reach(nd, b) && log_stores_some(nd->log, b->first, b->last);
+}
+
 static void offer_copies(struct node_data *nd)
 {
     struct surplus *s = &nd->surplus;
@@ -280,11 +292,9 @@ static void offer_copies(struct node_data *nd)
     struct band b;
     if (!s->current || data__view(nd).stopped || data__view(nd).receiving || log_level(nd->log) < LEVEL_0_5) return;
     if (!data__band_from(nd, s->offered + 1, &b)) s->offered = 0;
-    for (uint32_t i = 0; i < OFFER_BANDS && data__band_from(nd, s->offered + 1, &b); i++) {
-        s->offered = b.last;
-        if (is_out_of_reach(nd, &b) && log_stores_some(nd->log, b.first, b.last))
-            band_claim_encode(&(struct band_claim){.last = b.last}, &offers);
-    }
+    for (uint32_t i = 0, budget = OFFER_RANGES; i < OFFER_BANDS && budget && data__band_from(nd, s->offered + 1, &b);
+         i++)
+        if (has_offer(nd, &b, &budget)) band_claim_encode(&(struct band_claim){.last = b.last}, &offers);
     if (offers.n) data__send_claims(nd, buf_slice(&offers));
     buf_free(&offers);
 }

@@ -4,7 +4,8 @@
  * drop_rule.h decides which copies may go. Any other copy is kept, serves reads, and is reviewed again.
  *
  * The rows do not record such a copy. While no counted copy of its band is reachable, the node *offers* it to the
- * leader, which then assigns new holders. An offer is a claim of generation 0, so it never changes a row.
+ * leader, which then assigns new holders. An offer is a claim of generation 0, so it never changes a row. A keeper
+ * offers the further columns that it has of a stranded band (vacancy.h) in the same way.
  *
  * Entries that followers may still need whole stay until the log is trimmed. */
 #ifndef QFS_RAFT_DATA_SURPLUS_H

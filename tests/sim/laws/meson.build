@@ -20,6 +20,7 @@ sim_laws_sources = files(
   'reads.c',
   'recover.c',
   'recover_stories.c',
+  'regain_stories.c',
   'reinstall.c',
   'remedy_stories.c',
   'repair.c',

@@ -60,12 +60,16 @@ static bool has_healthy_majority(struct laws *w)
     return healthy > voters / 2;
 }
 
-/* The code changes only for members that have left, and not in a band that has lost data. */
+/* The code changes only for members that have left. A band with lost data keeps a code that has all its holders. */
 static unsigned possible_in_code(struct laws *w, const struct laws_file *f)
 {
     unsigned storage = 0, healthy = count_healthy_storage(w);
     laws_each_machine(m, w) storage += m->member && !m->server->witness && !m->draining;
-    return healthy == storage && !laws_band_of(w, f).excused.n ? healthy : band_equivalent(f->k, healthy);
+    const struct band b = laws_band_of(w, f);
+    unsigned keepers = 0;
+    laws_each_machine(m, w) keepers += m->member && band_has(&b.keepers, laws_id(m));
+    const bool stays = b.excused.n && band_equivalent(f->k, keepers) >= laws_recent_target(w);
+    return healthy == storage && !stays ? healthy : band_equivalent(f->k, healthy);
 }
 
 /* A short extent may survive within one column, while the other bytes that its parity needs are gone. */

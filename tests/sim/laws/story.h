@@ -30,6 +30,7 @@ extern const struct story claim_stories[];
 extern const struct story command_stories[];
 extern const struct story drop_stories[];
 extern const struct story parity_stories[];
+extern const struct story regain_stories[];
 
 static inline struct laws_machine *story_machine(struct laws *w, unsigned id) { return &w->machines[id - 1]; }
 

@@ -203,6 +203,7 @@ static void test_stories(void **state)
     tell_stories(model_stories);
     tell_stories(drop_stories);
     tell_with_seeds(parity_stories, PARITY_STORY_SEEDS);
+    tell_with_seeds(regain_stories, PARITY_STORY_SEEDS);
 }
 
 static void test_laws(void **state)

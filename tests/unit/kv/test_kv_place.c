@@ -120,7 +120,7 @@ static void apply(const struct plan_action *action)
 
 static bool confirm(struct plan_band *b)
 {
-    bool has_source = !b->proven || plan_equivalent(b, b->copies & plan.budget.reachable);
+    bool has_source = !b->proven || b->offered || plan_equivalent(b, b->copies & plan.budget.reachable);
     plan_set more = has_source ? b->holders & plan.budget.reachable & ~b->confirmed : 0;
     if (b->proven) more &= (plan_set)((plan_recodes(b) ? 0 : b->copies) | ~plan.budget.stalled);
     if (!more) return false;
@@ -128,6 +128,7 @@ static bool confirm(struct plan_band *b)
     b->confirmed |= more;
     if (!plan_recodes(b)) b->copies |= more;
     if (b->confirmed != b->holders) return true;
+    if (plan_recodes(b)) b->former_k = b->kept_k;
     b->settled = b->proven = true;
     b->keepers = b->copies = b->holders;
     b->kept_k = b->k;
@@ -942,12 +943,69 @@ static void a_band_with_lost_data_keeps_its_code(void **state)
     in.settings.parity.on = false;
     come_to_rest();
     assert_true(bytes_with(2, 3) == plan_live(&bands[0]) && plan.recoding_stuck == KV_STUCK_SOURCE);
-    in.settings.copies = 3;
-    come_to_rest();
-    assert_int_equal(status.stuck, KV_STUCK_NOT); /* That would prevent the removal of any member. */
     drain(0);
     come_to_rest();
-    assert_int_equal(status.members[0].stuck, KV_STUCK_SOURCE);
+    assert_true(bands[0].k == 2 && status.members[0].stuck == KV_STUCK_SOURCE);
+}
+
+static void remove_last_member(void)
+{
+    const plan_set rest = (plan_set)(plan_one(--in.nmembers) - 1);
+    for (struct plan_band *b = bands; b < bands + in.nbands; b++) {
+        b->departed |= (b->holders & ~rest) != 0;
+        b->holders &= rest, b->confirmed &= rest, b->keepers &= rest, b->copies &= rest;
+    }
+}
+
+static void a_band_with_lost_data_regains_its_redundancy_beside_its_old_columns(void **state)
+{
+    BEGIN(2, 8, 8, 8, 8);
+    write_coded(6 * GIB);
+    remove_last_member();
+    bands[0].excused = A;
+    in.members[0].lost_bytes = 8 * GIB;
+    come_to_rest(); /* The lost data could no longer return. */
+    assert_true(bands[0].k == 3 && status.stuck == KV_STUCK_SPACE);
+    in.members[0].lost_bytes = 4 * KIB;
+    come_to_rest();
+    assert_true(bytes_with(2, 3) == 6 * GIB && !status.stuck);
+    const uint64_t with_old_column = plan.budget.assigned[1];
+    bands[0].excused = 0;
+    decide();
+    assert_int_equal(with_old_column - plan.budget.assigned[1], plan_share(plan_live(&bands[0]), 3));
+}
+
+static void begin_with_three_of_five_columns(uint64_t bytes)
+{
+    BEGIN(2, 8, 8, 8, 8, 8);
+    write_coded(bytes);
+    remove_last_member();
+    remove_last_member();
+}
+
+static void a_code_with_too_few_members_stays_until_columns_are_offered(void **state)
+{
+    begin_with_three_of_five_columns(2 * GIB);
+    decide();
+    assert_true(plan.nactions && !plan.actions[0].k);
+
+    begin_with_three_of_five_columns(6 * GIB);
+    assert_false(step());
+    bands[1].offered = B;
+    come_to_rest();
+    assert_int_equal(bytes_with(2, 3), plan_live(&bands[1]));
+}
+
+static void a_change_that_cannot_be_taken_back_goes_on_without_a_removed_holder(void **state)
+{
+    begin_with_three_of_five_columns(6 * GIB);
+    bands[0].offered = A;
+    step();
+    for (unsigned k = 2, holders = A | B; holders; k = 0, holders >>= 1) {
+        remove_last_member();
+        decide();
+        assert_true(plan.nactions == 1 && plan.actions[0].k == k && plan.actions[0].holders == holders);
+    }
 }
 
 static void merges_small_bands_whose_columns_differ(void **state)
@@ -1040,6 +1098,9 @@ int main(void)
         cmocka_unit_test(takes_back_a_change_that_loses_a_holder),
         cmocka_unit_test(finishes_a_change_whose_old_code_is_out_of_reach),
         cmocka_unit_test(a_band_with_lost_data_keeps_its_code),
+        cmocka_unit_test(a_band_with_lost_data_regains_its_redundancy_beside_its_old_columns),
+        cmocka_unit_test(a_code_with_too_few_members_stays_until_columns_are_offered),
+        cmocka_unit_test(a_change_that_cannot_be_taken_back_goes_on_without_a_removed_holder),
         cmocka_unit_test(merges_small_bands_whose_columns_differ),
         cmocka_unit_test(a_round_is_bounded_at_50000_bands),
     };
