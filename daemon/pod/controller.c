@@ -9,6 +9,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "admin/client/reports/copies.h"
 #include "admin/client/volumes.h"
 #include "base/format.h"
 #include "daemon/pod/child.h"
@@ -20,11 +21,10 @@
 #include "io/tls/authority.h"
 #include "util/file.h"
 
-#define ASK_MS          3000U
-#define COMMAND_MS      20000U
-#define LIFETIME_S      (36500 * IO_DAY_S) /* Nothing could renew an identity in a Secret. */
-#define NAME_LABEL      "app.kubernetes.io/name"
-#define TOLERANT_VOTERS 3U /* No member of a smaller cluster is ever ok to stop. */
+#define ASK_MS     3000U
+#define COMMAND_MS 20000U
+#define LIFETIME_S (36500 * IO_DAY_S) /* Nothing could renew an identity in a Secret. */
+#define NAME_LABEL "app.kubernetes.io/name"
 
 struct controller {
     const struct pod_config *config;
@@ -136,19 +136,34 @@ static void fail_over(struct controller *c, const json_t *objects)
 /* ---- upgrades ---- */
 
 /* Replacing the pod of a node that does not belong to the cluster takes nothing away. */
-static char *objection_to_stop(const struct controller *c, uint64_t id)
+static enum duties_restart judge_restart(const struct controller *c, const json_t *objects, uint64_t id)
 {
     struct io_loop *loop = io_loop_new();
     struct cluster_facts facts = {0};
-    char number[sizeof "18446744073709551615"];
+    struct kv_copies_status copies;
+    enum duties_restart verdict = DUTIES_RESTART_IF_OK;
     facts_ask(loop, &c->cluster, &facts);
-    const struct node_facts *member = facts_find(&facts, id);
-    const bool is_harmless = facts.leader >= 0 && (!member || !member->is_member || facts.voters < TOLERANT_VOTERS);
+    if (facts.leader >= 0) {
+        const struct node_facts *member = facts_find(&facts, id);
+        const bool has_one_copy = copies_of_cluster(&facts, &copies) && copies.effective == 1;
+        verdict =
+            member && member->is_member ? duties_restart(objects, facts.voters, has_one_copy) : DUTIES_RESTART_NOW;
+    }
     facts_free(&facts);
     io_loop_free(loop);
+    return verdict;
+}
+
+static char *objection_to_stop(const struct controller *c, const json_t *objects, uint64_t id)
+{
+    const enum duties_restart verdict = judge_restart(c, objects, id);
+    char number[sizeof "18446744073709551615"];
+    if (verdict == DUTIES_RESTART_NEVER)
+        return str_printf("with fewer than three members or with one copy, applications pause while a member restarts. "
+                          "To accept that, repeat `helm upgrade` with --set allowPause=true");
     snprintf(number, sizeof number, "%" PRIu64, id);
     const char *const argv[] = {self_path(), "member", "ok-to-stop", number, "-C", POD_MEMBER, NULL};
-    return is_harmless ? NULL : child_run(argv, COMMAND_MS, NULL, NULL);
+    return verdict == DUTIES_RESTART_NOW ? NULL : child_run(argv, COMMAND_MS, NULL, NULL);
 }
 
 static char *upgrade(const struct controller *c, const json_t *objects)
@@ -156,7 +171,7 @@ static char *upgrade(const struct controller *c, const json_t *objects)
     const json_t *pod = duties_next_upgrade(objects);
     const char *node = object_text(pod, "spec nodeName");
     if (!pod) return NULL;
-    char *problem = objection_to_stop(c, members_id(object_find(objects, "Node", node)));
+    char *problem = objection_to_stop(c, objects, members_id(object_find(objects, "Node", node)));
     if (problem) return problem;
     notice("replacing the pod of the member on %s", node);
     return delete_pod(pod, false);

@@ -4,6 +4,8 @@
 #include "daemon/pod/members.h"
 #include "daemon/volume/driver.h"
 
+#define TOLERANT_VOTERS 3U
+
 static bool is_ours(const json_t *persistent)
 {
     return object_has(persistent, "spec csi driver", CSI_DRIVER) &&
@@ -100,6 +102,15 @@ const json_t *duties_next_upgrade(const json_t *objects)
     }
     if (unready) return unready;
     return ready_count >= members_count(objects) ? ready : NULL;
+}
+
+/* The value is in the DaemonSet, because the controller still has the arguments from before the upgrade. */
+enum duties_restart duties_restart(const json_t *objects, unsigned voters, bool has_one_copy)
+{
+    const json_t *set = object_find(objects, "DaemonSet", DUTIES_MEMBERS);
+    if (voters >= TOLERANT_VOTERS && !has_one_copy) return DUTIES_RESTART_IF_OK;
+    return object_has(set, "metadata annotations quorumfs/allow-pause", "true") ? DUTIES_RESTART_NOW
+                                                                                : DUTIES_RESTART_NEVER;
 }
 
 /* ---- identities ---- */

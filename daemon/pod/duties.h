@@ -18,6 +18,12 @@ json_t *duties_failover_volumes(const json_t *objects, const json_t *pod);
  * member must be ready. */
 const json_t *duties_next_upgrade(const json_t *objects);
 
+enum duties_restart { DUTIES_RESTART_IF_OK, DUTIES_RESTART_NOW, DUTIES_RESTART_NEVER };
+
+/* Decides whether an upgrade restarts a member. None is ever ok to stop if the cluster has fewer than three voters or
+ * only one copy. The chart's value allowPause accepts that, and has no effect on other clusters. */
+enum duties_restart duties_restart(const json_t *objects, unsigned voters, bool has_one_copy);
+
 /* Returns whether the object is a PersistentVolume of ours, and its Secret belongs in the namespace but is missing. */
 bool duties_lacks_identity(const json_t *objects, const json_t *persistent, const char *namespace);
 

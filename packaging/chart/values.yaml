@@ -12,6 +12,9 @@ copies: null
 compression: null
 # How long the files of a deleted claim stay, such as 30d. With null, they stay until you delete them.
 keepDeleted: null
+# With one or two members, or with one copy, applications pause while a member restarts. The members of such a cluster keep
+# their old image and values after `helm upgrade`, unless this is true.
+allowPause: false
 
 # The mounts run outside the pods, so only cachePerVolume limits their memory.
 cachePerVolume: 64M

@@ -72,6 +72,7 @@ metadata:
   name: quorumfs-member
   namespace: {{ quote .Release.Namespace }}
   labels: {{ include "quorumfs.labels" "member" }}
+  annotations: {quorumfs/allow-pause: {{ .Values.allowPause | default false | quote }}}
 spec:
   selector: {matchLabels: {{ include "quorumfs.labels" "member" }}}
   # Kubernetes does not know whether a member may stop, so the controller replaces the pods that lack these annotations.

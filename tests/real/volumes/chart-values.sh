@@ -33,6 +33,7 @@ refused copies=4 'only 3 members'
 refused 'members={a,a}' members
 refused 'members={A_}' members
 refused compression=maybe compression
+refused allowPause=maybe allowPause
 refused 'dataDisks={relative}' dataDisks
 refused 'dataDisks={/mnt/../etc}' dataDisks
 refused 'dataDisks={/mnt/a,/mnt/a/b}' '/mnt/a/b is within /mnt/a'

@@ -215,6 +215,20 @@ static void test_an_upgrade_replaces_one_pod_at_a_time(void **state)
     assert_null(duties_next_upgrade(objects));
 }
 
+static void test_only_a_cluster_that_must_pause_can_be_allowed_to(void **state)
+{
+    json_t *members = add("{'kind': 'DaemonSet', 'metadata': {'name': 'quorumfs-member', 'annotations': "
+                          "{'quorumfs/allow-pause': 'false'}}}");
+    for (int is_allowed = 0; is_allowed < 2; is_allowed++) {
+        const enum duties_restart pausing = is_allowed ? DUTIES_RESTART_NOW : DUTIES_RESTART_NEVER;
+        assert_int_equal(duties_restart(objects, 1, true), pausing);
+        assert_int_equal(duties_restart(objects, 2, false), pausing);
+        assert_int_equal(duties_restart(objects, 3, true), pausing);
+        assert_int_equal(duties_restart(objects, 3, false), DUTIES_RESTART_IF_OK);
+        set(members, "metadata annotations", "quorumfs/allow-pause", "true");
+    }
+}
+
 /* ---- claims ---- */
 
 static void keep_step(void *steps, const struct claims_step *step)
@@ -274,6 +288,7 @@ int main(void)
         cmocka_unit_test_teardown(test_which_pods_fail_over, reset),
         cmocka_unit_test_teardown(test_missing_identities, reset),
         cmocka_unit_test_teardown(test_an_upgrade_replaces_one_pod_at_a_time, reset),
+        cmocka_unit_test_teardown(test_only_a_cluster_that_must_pause_can_be_allowed_to, reset),
         cmocka_unit_test_teardown(test_a_claim_of_the_driver, reset),
     };
     objects = json_array();
