@@ -13,6 +13,7 @@
 #include "base/format.h"
 #include "daemon/pod/child.h"
 #include "daemon/pod/host.h"
+#include "daemon/volume/objects.h"
 #include "mount/mount.h"
 #include "util/file.h"
 #include "util/mounts.h"
@@ -107,7 +108,6 @@ static char *run_mount(const struct attachment *a, const struct csi_request *req
     return problem;
 }
 
-/* The pods of a dead mount keep it, and can only fail. */
 static char *ensure_mount(const struct attachment *a, const struct csi_request *request)
 {
     const int answer = mount_device(a->point) ? mount_ask(a->point, ASK_MS) : -ENOTCONN;
@@ -151,40 +151,104 @@ static int bind_to(const struct attachment *a, const struct csi_request *request
     return err;
 }
 
+static char *attach(const struct attachment *a, const struct csi_request *request)
+{
+    char *problem = ensure_mount(a, request);
+    const int err = problem ? 0 : bind_to(a, request);
+    if (err) problem = str_printf("cannot mount the volume at %s: %s", request->target, err_text(err));
+    if (problem) remove_if_unused(a);
+    return problem;
+}
+
+/* ---- saved requests ---- */
+
+/* The kubelet publishes a volume only once for each pod, so its request is saved until the pod gives the volume up. */
+static char *request_path(const struct pod_config *config, const struct csi_request *request)
+{
+    return str_printf("%s/run/%s.%016" PRIx64 ".json", config->state, request->volume,
+                      hash64(0, request->target, strlen(request->target)));
+}
+
+static char *save_request(const struct pod_config *config, const struct csi_request *request)
+{
+    json_t *saved = json_pack("{sb sI ss%}", "exclusive", request->exclusive, "flags", (json_int_t)request->flags,
+                              "identity", request->identity.p, request->identity.n);
+    char *path = request_path(config, request), *text = saved ? json_dumps(saved, JSON_COMPACT) : NULL;
+    const int err = text ? file_replace(path, slice_str(text), 0600) : -EILSEQ;
+    char *problem = err ? str_printf("cannot save the volume's identity in %s: %s", path, err_text(err)) : NULL;
+    json_decref(saved);
+    free(text);
+    free(path);
+    return problem;
+}
+
+/* Running containers keep the dead mount, so a program that has lost its exclusive volume cannot write again. */
+static char *repeat_request(const struct pod_config *config, struct csi_request request)
+{
+    char *path = request_path(config, &request), *problem = NULL;
+    json_t *saved = json_load_file(path, 0, NULL);
+    if (saved) {
+        struct attachment a;
+        request.exclusive = json_is_true(object_get(saved, "exclusive"));
+        request.flags = (unsigned long)json_integer_value(object_get(saved, "flags"));
+        request.identity = slice_str(object_text(saved, "identity"));
+        problem = open_attachment(config, request.volume, request.exclusive, &a);
+        const bool is_wanted = !problem && access(path, F_OK) == 0; /* The pod may have ended during the wait. */
+        if (is_wanted) problem = attach(&a, &request);
+        if (is_wanted && !problem)
+            notice("%s: a new mount replaces the dead one at %s", request.volume, request.target);
+        close_attachment(&a);
+    }
+    json_decref(saved);
+    free(path);
+    return problem;
+}
+
+/* ---- the kubelet's calls ---- */
+
 enum grpc_status attach_publish(void *config, const struct csi_request *request, struct buf *why)
 {
     struct attachment a;
     char *problem = open_attachment(config, request->volume, request->exclusive, &a);
-    if (!problem) {
-        problem = ensure_mount(&a, request);
-        const int err = problem ? 0 : bind_to(&a, request);
-        if (err) problem = str_printf("cannot mount the volume at %s: %s", request->target, err_text(err));
-        if (problem) remove_if_unused(&a);
-    }
+    if (!problem) problem = attach(&a, request);
+    if (!problem) problem = save_request(config, request);
     close_attachment(&a);
     return conclude(problem, why);
 }
 
+/* Each lock may have to wait for repeat_request(), which binds the directory again. */
 enum grpc_status attach_unpublish(void *config, const struct csi_request *request, struct buf *why)
 {
-    const int err = detach(request->target);
-    char *problem = err ? str_printf("cannot remove %s: %s", request->target, err_text(err)) : NULL;
+    char *path = request_path(config, request), *problem = NULL;
+    unlink(path);
+    free(path);
     for (int exclusive = 0; !problem && exclusive < 2; exclusive++) {
         struct attachment a;
         problem = open_attachment(config, request->volume, exclusive, &a);
+        const int err = problem ? 0 : detach(request->target);
+        if (err) problem = str_printf("cannot remove %s: %s", request->target, err_text(err));
         if (!problem) remove_if_unused(&a);
         close_attachment(&a);
     }
     return conclude(problem, why);
 }
 
+static int measure(const char *target, struct statvfs *out)
+{
+    if (!mount_device(target)) return -ENOENT;
+    return statvfs(target, out) ? -errno : 0;
+}
+
 enum grpc_status attach_measure(void *config, const struct csi_request *request, struct statvfs *out, struct buf *why)
 {
-    if (!mount_device(request->target))
-        return grpc_fail(why, GRPC_NOT_FOUND, "no volume is mounted at %s", request->target);
-    if (statvfs(request->target, out) == 0) return GRPC_OK;
-    return grpc_fail(why, GRPC_INTERNAL, "the mount of %s fails (%s); delete the pods that use it on this Node",
-                     request->volume, err_text(-errno));
+    int err = measure(request->target, out);
+    if (err == -ENOTCONN || err == -ENOENT) {
+        char *problem = repeat_request(config, *request);
+        if (problem) return conclude(problem, why);
+        err = measure(request->target, out);
+    }
+    if (err == -ENOENT) return grpc_fail(why, GRPC_NOT_FOUND, "no volume is mounted at %s", request->target);
+    return err ? grpc_fail(why, GRPC_INTERNAL, "the mount of %s fails: %s", request->volume, err_text(err)) : GRPC_OK;
 }
 
 /* ---- upgrades ---- */

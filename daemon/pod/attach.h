@@ -13,6 +13,8 @@
 
 enum grpc_status attach_publish(void *config, const struct csi_request *request, struct buf *why);
 enum grpc_status attach_unpublish(void *config, const struct csi_request *request, struct buf *why);
+/* If the pod's mount has died, this also replaces it, so that a container finds the volume when it restarts. The
+ * kubelet asks every minute or two. A Node whose kubelet has stopped therefore never takes an exclusive volume back. */
 enum grpc_status attach_measure(void *config, const struct csi_request *request, struct statvfs *out, struct buf *why);
 
 /* Upgrades the mounts that do not run the installed program. Returns false if one remains. */

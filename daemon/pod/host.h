@@ -5,7 +5,7 @@
  *     bin/, lib*    copies of the running program and of its libraries
  *     etc/          the file hosts, and the file cluster with the members' addresses
  *     mnt/, log/    the mounts and their logs
- *     run/          their identities and pid files, in memory
+ *     run/          their identities, pid files and the kubelet's requests, in memory
  *     dev/, proc/, sys/
  *
  * It must have the same path in the container, with mounts that propagate both ways. The agent must be privileged, and

@@ -42,6 +42,8 @@ esac
 K
 : >label
 PATH=$WORK/bin:$PATH
+ldd "$QFS" >libraries
+refute grep -e nghttp2 -e protobuf libraries # A host without Kubernetes needs neither.
 expect 2 'only in a pod' env -u KUBERNETES_SERVICE_HOST "$QFS" pod setup --namespace own
 export KUBERNETES_SERVICE_HOST=127.0.0.1
 prepare() { q pod prepare --namespace own --node n1 --state "$WORK/${1:-member}"; }
@@ -139,10 +141,25 @@ exec 5>&-
 [ "$(xargs <$B/file)" = "one two three" ]
 until_ok 10 grep '^db: ' "$D/log/agent"
 
+say "a dead mount is replaced when the kubelet asks for its use, but not for running programs"
+ok PublishVolume c $READERS db.pem
+exec 5<$A
+kill_for_good "$(mount_pid)"
+kill_for_good "$(head -1 agent/run/db.shared.pid)"
+until_ok 10 sh -c "! cat $A/file && ! cat /run/kubelet/pods/c/mount/file"
+for pod in a b c; do ok GetVolumeStats $pod; done
+echo four >>$A/file
+for pod in b c; do grep -q four /run/kubelet/pods/$pod/mount/file; done
+expect 0 db.exclusive holder
+expect 1 Read-only touch /run/kubelet/pods/c/mount/file
+expect 1 'not connected' touch /proc/$$/fd/5/late
+exec 5<&-
+ok UnpublishVolume c
+expect 0 'grpc-status: 5' csi GetVolumeStats c
+
 say "a dead mount is replaced for the next pod"
 kill_for_good "$(mount_pid)"
 until_ok 10 sh -c "! cat $A/file"
-expect 0 'grpc-status: 13.*delete the pods' csi GetVolumeStats a
 ok PublishVolume c $ONE_WRITER db.pem
 ok UnpublishVolume a
 ok UnpublishVolume b
