@@ -19,7 +19,6 @@ SEEDS = [*(f"--seed {seed}" for seed in (2, 6, 7, 100001, 100002, 100003)), "--m
 # These need preadv2() or pwritev2(), which QEMU's user mode lacks.
 NOT_EMULATED = {"io-disk", "io-disk_faults", "io-work"}
 KUBERNETES_PROGRAMS = "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubelet", "kubectl", "helm"
-KUBERNETES_PACKAGES = [f"kubernetes-{part}=1.34" for part in ("server", "node", "client")] + ["kubernetes-helm"]
 
 
 def script(*path):
@@ -82,15 +81,13 @@ def run_portable(parts):
 def provide_kubernetes(may_install):
     """Puts the programs of Kubernetes in PATH. Debian has no package of its servers."""
     require_root("--kubernetes")
-    prefix = os.path.join(TOP, "build-kubernetes")
-    os.environ["PATH"] = os.path.join(prefix, "bin") + os.pathsep + os.environ["PATH"]
+    os.environ["PATH"] = os.path.join(TOP, "build-kubernetes", "bin") + os.pathsep + os.environ["PATH"]
+    if may_install:
+        install_packages("--kubernetes")
     missing = [program for program in KUBERNETES_PROGRAMS if not shutil.which(program)]
-    if not missing:
-        return
-    if not may_install or not shutil.which("micromamba"):
-        sys.exit(f"test: --kubernetes needs {', '.join(missing)} in PATH; with micromamba and without --build-dir, "
-                 "it installs them from conda-forge")
-    run_quietly(["micromamba", "create", "-y", "-p", prefix, "-c", "conda-forge", *KUBERNETES_PACKAGES])
+    if missing:
+        sys.exit(f"test: --kubernetes needs {', '.join(missing)}; put micromamba in PATH, and run "
+                 "scripts/setup --kubernetes")
 
 
 def run_in_distro(args):
