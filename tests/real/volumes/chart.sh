@@ -10,17 +10,25 @@
 # shellcheck source=tests/real/lib/admin.sh
 . "$TOP/tests/real/lib/admin.sh"
 command -v kube-apiserver >/dev/null || skip "this case runs with scripts/test --kubernetes"
-[ -e /sys/fs/cgroup/freezer/tasks ] || skip "tests/kubernetes/lab needs control groups of version 1"
 export LAB=$WORK/lab TOOLS
 TOOLS=$(dirname "$(command -v kube-apiserver)")/..
 PATH=$TOOLS/bin:$PATH
-needs kubelet kubectl helm etcd containerd runc busybox curl psql
+needs kubelet kubectl helm etcd containerd runc busybox curl psql prometheus
 lab() { "$TOP/tests/kubernetes/lab" "$@"; }
-teardown() { [ ! -e "$LAB/pid" ] || lab down; }
+teardown() { lab down; }
 
-mkdir "$LAB" built
+# try NODES STEP... installs the chart on new nodes, and runs the steps.
+try() {
+    say "a cluster of $1"
+    # shellcheck disable=SC2086 # The nodes are words.
+    lab up $1
+    lab run env BUILT="$WORK/built" QFS_DEADLINE_FACTOR="${QFS_DEADLINE_FACTOR:-1}" "$TOP/tests/kubernetes/steps" install "${@:2}"
+    lab down
+}
+
+mkdir built
 "$TOP/tests/kubernetes/build" "$QFS" built
-lab up
-lab run env BUILT="$WORK/built" QFS_DEADLINE_FACTOR="${QFS_DEADLINE_FACTOR:-1}" "$TOP/tests/kubernetes/steps" \
-    install rights grow operate upgrade upgrade_waits delete_pods kill_containers kill_mounts crash cut_off stop_kubelet \
-    reboot shutdown lose_disk reinstall twenty_volumes members data_disks
+try "n1 n2 n3" rights grow operate prometheus upgrade upgrade_waits delete_pods kill_containers kill_mounts kill_guards drain \
+    crash cut_off stop_kubelet reboot shutdown lose_disk reinstall twenty_volumes members data_disks
+try n1 upgrade_pauses add_member remove_member reboot
+try "n1 n2" upgrade_pauses
