@@ -177,6 +177,8 @@ static const struct {
              "eager trail join http segment trace new ca validate store witness advertise config get member-file "
              "ssd-cache"},
     {"parity", "after columns dry-run cluster dir timeout json"},
+    /* 0.12.0 */
+    {"pod", "node namespace state members copies compression keep-deleted kubelet cache"},
 };
 
 const char *options_released(const char *command, unsigned nth)
