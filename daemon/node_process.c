@@ -1,5 +1,6 @@
 /* node_process.c - the process that runs one node: start-up, signals and shutdown. */
 #include <inttypes.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "admin/client/identities/identity.h"
@@ -22,6 +23,7 @@
 #include "admin/client/address.h"
 #include "daemon/standby_service.h"
 #include "io/sha256.h"
+#include "util/boot_id.h"
 #include "util/lz4_block.h"
 
 #define FILES_RESERVED   512 /* for the disk, the peers and libraries */
@@ -261,11 +263,17 @@ static void report_revoked_mount(const struct kv_server *server, struct buf *out
     buf_free(&why);
 }
 
-static char host_at_start[IDENTITY_NAME_MAX + 1];
+static struct {
+    char host[IDENTITY_NAME_MAX + 1];
+    uint64_t machine_key;
+    time_t time;
+} at_start;
 
 static void process_status(struct kv_server *server, struct buf *out)
 {
-    STATUS_PRINT(out, hostname, "%s", host_at_start);
+    STATUS_PRINT(out, hostname, "%s", at_start.host);
+    STATUS_PRINT(out, machine_key, "0x%016" PRIx64, at_start.machine_key);
+    STATUS_PUT(out, started, at_start.time);
     if (machine_dir[0]) report_revoked_mount(server, out);
     memory_watch_status(out);
     if (monitor_fault(monitor)) STATUS_PRINT(out, http_error, "%s", monitor_fault(monitor));
@@ -276,7 +284,9 @@ static void process_status(struct kv_server *server, struct buf *out)
 int node_process_run(const struct node_args *args)
 {
     struct buf why = {0};
-    own_host_name(host_at_start);
+    own_host_name(at_start.host);
+    at_start.machine_key = machine_key();
+    at_start.time = time(NULL);
     struct process p = {.args = args, .config = args->config, .loop = io_loop_new()};
     reuse_data_buffers();
     io_prefer_latency();

@@ -131,6 +131,7 @@ kv_sources = files(
   'space/removal.c',
   'space/safety.c',
   'space/shortage.c',
+  'space/zone_risk.c',
   'store/exec.c',
   'store/query.c',
   'store/session.c',

@@ -49,10 +49,18 @@ struct status_decoded {
     bool leads, disk_is_late, uses_tls, has_extended_formats;
 };
 
-/* member.ID SEAT fenced|sound ADDRESS */
+struct status_silence {
+    uint64_t seconds;
+    bool is_silent; /* The member sends no reports. */
+    bool is_exact;  /* Otherwise the process has never heard from it, and knows only what a leader has recorded. */
+};
+
+/* member.ID SEAT fenced|sound ADDRESS, followed by zone.ID NAME and silence.ID SECONDS exactly|or more */
 struct status_member {
     uint64_t id;
     const char *seat, *addr;
+    const char *zone; /* NULL unless the operator has named it */
+    struct status_silence silence;
     enum status_seat decoded_seat;
     bool fenced;
 };

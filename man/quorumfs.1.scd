@@ -88,6 +88,11 @@ the installed systemd services. It never overwrites a cluster. Repeat it after a
 	unmounts, and mounts again. Like *--no-mount*, that is refused while a program uses the mount.
 	If the new list does not work, the earlier one returns.
 
+*--zone* _NAME_
+	The room, rack or hypervisor whose members fail together, so that health can warn if its loss would stop the cluster
+	or lose data. The default, and the meaning of an empty name, is this machine. A name has at most 64 bytes, and is not
+	a number.
+
 *--writeback*
 	Mount in write-back mode; see *mount.quorumfs*(8). The printed *join* commands then have this option too.
 
@@ -111,8 +116,9 @@ the installed systemd services. It never overwrites a cluster. Repeat it after a
 
 *join* [_TOKEN_]
 	Add this machine to a cluster, with *init*'s options *--address*, *--data*, *--http*, *--store*,
-	*--remove-store*, *--mount*, *--no-mount*, *--mount-options*, *--writeback* and *--dir*. If _TOKEN_ is -, it is
-	read from standard input. Once it has been accepted, a repeated command does not need it.
+	*--remove-store*, *--mount*, *--no-mount*, *--mount-options*, *--zone*, *--writeback* and *--dir*. If _TOKEN_ is -, it is
+	read from standard input. Once it has been accepted, a repeated command does not need it. On a machine that is set
+	up, *init* and *join* both change these options, whichever of them set it up.
 
 *--witness*
 	Vote, but keep file data only until the other members have it. A machine without data disks that replaces
@@ -497,10 +503,13 @@ start on. On the machine itself, *ok-to-stop* accepts the new name at once.
 	Add _NEW_, wait until it votes, and remove _OLD_ as above. If _OLD_ is dead, wait until the missing copies have
 	been restored. Repeat the command after an interruption.
 
-*member ok-to-stop* _MEMBER_... [*--wait* _TIME_] [*--json*]
+*member zone* _ID_ _NAME_
+	Name the member's zone, as *init --zone* does.
+
+*member ok-to-stop* _MEMBER_... | *--zone* _NAME_ [*--wait* _TIME_] [*--json*]
 	Exit with 0 if every file stays readable and writes continue while these members are stopped. Otherwise, also
 	without a quorum, print the reason and exit with 1. With *--wait*, keep checking for this long. Name all members
-	that are to be down together.
+	that are to be down together. The name of a zone or machine stands for all its members.
 
 *--dry-run*
 	Only preview *remove* or *replace*, as for *leave*.

@@ -32,11 +32,12 @@ static void say(void *arg, enum change_tone tone, uint64_t node, const char *tex
     if (tone == CHANGE_PROBLEM) notice("%s", text);
 }
 
-/* In JSON, only a dry run has the forecast as its result. */
+/* In JSON, only a dry run has the forecast as its result. `join` warns of zones when it has named its own. */
 static void show_forecast(void *arg, const struct forecast_change *proposal)
 {
     const struct driver *d = arg;
-    if (d->intent->dry_run || !d->admin->json) preview_print(d->admin, proposal);
+    if (d->intent->dry_run || !d->admin->json)
+        preview_print_for(d->admin, proposal, &d->node, d->intent->kind != CHANGE_JOIN);
 }
 
 static void list_last_copies(void *arg, uint64_t node)

@@ -2,6 +2,7 @@
  * with the newest configuration calls members next, and so on, until none knows a newer one: any one living address will
  * do, also that of a member that was removed. */
 #include "admin/client/cluster.h"
+#include "admin/client/member_name.h"
 #include "admin/client/words.h"
 
 #include <jansson.h>
@@ -183,7 +184,10 @@ static void name_voters(FILE *to, const struct cluster_facts *f, const char *tit
         bool there = n->answered && !n->stranger;
         if (!n->listed.votes || there != fenced) continue;
         if (fenced && n->status.decoded.standing != STATUS_FENCED) continue;
-        fprintf(to, "%snode %llu (%s)", title, (unsigned long long)n->member.id, n->member.addr);
+        const struct member_words host = member_host(f, n->member.id);
+        bool adds_host = host.text[0] && !slice_eq(slice_str(host.text), address_host_part(n->member.addr));
+        fprintf(to, "%snode %llu (%s%s%s)", title, (unsigned long long)n->member.id, adds_host ? host.text : "",
+                adds_host ? " at " : "", n->member.addr);
         title = ", ";
     }
 }

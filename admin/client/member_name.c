@@ -39,6 +39,13 @@ static struct member_words words_of(struct buf *raw)
     return w;
 }
 
+struct member_words member_words_of(const char *text)
+{
+    struct buf raw = {0};
+    put_bytes(&raw, slice_str(text));
+    return words_of(&raw);
+}
+
 static const struct node_facts *node_of(const struct cluster_facts *f, uint64_t id)
 {
     for (unsigned i = 0; f && i < f->n; i++)
@@ -51,7 +58,7 @@ static bool has_remote_address(const struct node_facts *n, struct address *out)
     return address_parse(n->member.addr, out) && !address_is_loopback(n->member.addr);
 }
 
-static struct member_words any_name(const struct cluster_facts *f, const struct node_facts *n)
+struct member_words member_machine(const struct cluster_facts *f, const struct node_facts *n)
 {
     char recorded[IDENTITY_NAME_MAX + 1];
     struct buf name = {0};
@@ -68,11 +75,11 @@ struct member_words member_host(const struct cluster_facts *f, uint64_t id)
     const struct node_facts *own = node_of(f, id);
     unsigned others = 0, namesakes = 0;
     if (!own) return (struct member_words){""};
-    const struct member_words name = any_name(f, own);
+    const struct member_words name = member_machine(f, own);
     for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++) {
         if (!n->is_member || n == own) continue;
         others++;
-        namesakes += strcasecmp(any_name(f, n).text, name.text) == 0;
+        namesakes += strcasecmp(member_machine(f, n).text, name.text) == 0;
     }
     return others && namesakes == others ? (struct member_words){""} : name;
 }
@@ -121,7 +128,7 @@ static bool runs_on(const struct node_facts *n, const char *host)
     return !n->stranger && n->status.hostname && strcasecmp(n->status.hostname, host) == 0;
 }
 
-static bool has_name(const struct cluster_facts *f, const struct node_facts *n, const char *name)
+bool member_has_name(const struct cluster_facts *f, const struct node_facts *n, const char *name)
 {
     char host[IDENTITY_NAME_MAX + 1];
     struct address a;
@@ -134,7 +141,7 @@ static void print_members(const struct cluster_facts *f, const char *name)
 {
     char text[IDENTITY_NAME_MAX + 1];
     for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++) {
-        if (!n->is_member || (name && !has_name(f, n, name))) continue;
+        if (!n->is_member || (name && !member_has_name(f, n, name))) continue;
         const char *host = facts_host(f, n->member.id, text);
         fprintf(stderr, "  %" PRIu64 "  %s%sat %s, %s\n", n->member.id, host ? host : "", host ? " " : "",
                 n->member.addr, n->answered ? "running" : "does not reply");
@@ -146,7 +153,7 @@ int member_resolve(const struct cluster_facts *f, const char *text, uint64_t *id
     unsigned found = 0;
     if (is_number(text) && parse_u64(text, id)) return EXIT_OK;
     for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++) {
-        if (!n->is_member || !has_name(f, n, text)) continue;
+        if (!n->is_member || !member_has_name(f, n, text)) continue;
         *id = n->member.id;
         found++;
     }

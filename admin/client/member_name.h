@@ -12,8 +12,11 @@ const char *facts_host(const struct cluster_facts *f, uint64_t id, char out[IDEN
 struct member_words {
     char text[4 * ADDR_MAX];
 };
+struct member_words member_words_of(const char *text);
 /* Returns the recorded name of a member's machine, else the one that its node reports, else the host in its address.
- * It is empty if it would not tell the member apart: if all members share it, or if it has only a local address. */
+ * It is empty for a member that has no recorded name and a local address. */
+struct member_words member_machine(const struct cluster_facts *f, const struct node_facts *n);
+/* The same, but also empty if all members share the name, which then tells none of them apart. */
 struct member_words member_host(const struct cluster_facts *f, uint64_t id);
 /* Returns "node 3 (cellar)", or "node 3" if the host is empty. */
 struct member_words member_label(const struct cluster_facts *f, uint64_t id);
@@ -26,6 +29,8 @@ void own_host_name(char out[IDENTITY_NAME_MAX + 1]);
 bool facts_joined(const struct cluster_facts *f);
 /* Returns false for a text that can name no member, such as "" or "0". */
 bool member_text_valid(const char *text);
+/* Returns true if member_resolve() would accept this host name for the member. */
+bool member_has_name(const struct cluster_facts *f, const struct node_facts *n, const char *name);
 /* Converts a member's id or host name to its id. A number is always an id, and need not be a member's. The host in a
  * member's address also counts as its name, and so does the one that its node reports. Prints the error and returns an
  * exit code. */

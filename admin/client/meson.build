@@ -29,12 +29,14 @@ cluster_sources = files(
   'reports/copies.c',
   'reports/diagnose.c',
   'reports/preview.c',
+  'reports/zones.c',
   'request.c',
   'scan.c',
   'scope.c',
   'survey.c',
   'util.c',
   'volumes.c',
+  'zone_setting.c',
 )
 cluster_deps = [kv_dep, io_dep, jansson, libmount]
 cluster_lib = static_library('qfs_cluster', cluster_sources, include_directories: root, dependencies: cluster_deps)

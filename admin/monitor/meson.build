@@ -12,6 +12,7 @@ monitor_sources = files(
   'memory.c',
   'metrics.c',
   'monitor.c',
+  'outlook.c',
   'overview.c',
   'placement.c',
   'problem.c',

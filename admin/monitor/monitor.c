@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 #include <sys/wait.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "admin/client/host/account_name.h"
@@ -14,6 +15,7 @@
 #include "admin/monitor/http_pages.h"
 #include "admin/monitor/libmicrohttpd.h"
 #include "admin/monitor/local.h"
+#include "admin/monitor/outlook.h"
 #include "admin/monitor/report.h"
 
 #define REPLY_MS 1000
@@ -53,8 +55,10 @@ static uint64_t now_ms(const struct monitor *m) { return clock_now(io_clock(m->l
 
 static void find_problems(struct monitor *m)
 {
+    struct problems found = local_check(&m->last.facts, &m->cluster, m->config.id);
+    outlook_date(&found, &m->last.problems, time(NULL));
     problems_free(&m->last.problems);
-    m->last.problems = local_check(&m->last.facts, &m->cluster, m->config.id);
+    m->last.problems = found;
 }
 
 static void finish_survey(struct monitor *m)
@@ -86,6 +90,8 @@ static void survey_done(void *arg, const struct cluster_facts *facts)
 {
     struct monitor *m = arg;
     uint64_t asked = account_names_asked();
+    /* Problems may have ended and returned while nobody asked. */
+    if (now_ms(m) > m->last.started_ms + SURVEY_STALE_MS) problems_free(&m->last.problems);
     facts_free(&m->last.facts);
     m->last.facts = *facts;
     forget_file_names(&m->last.facts);

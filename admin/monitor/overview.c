@@ -2,9 +2,11 @@
 #include <stdlib.h>
 
 #include "admin/client/reports/copies.h"
+#include "admin/client/reports/zones.h"
 #include "admin/monitor/clients.h"
 #include "admin/monitor/disks.h"
 #include "admin/monitor/health.h"
+#include "admin/monitor/outlook.h"
 #include "admin/monitor/placement.h"
 #include "admin/monitor/report.h"
 #include "admin/monitor/slow.h"
@@ -40,6 +42,7 @@ static json_t *describe_member(const struct cluster_facts *f, const struct node_
                                report_string(n->seat), "answered", answered);
     json_set_number(member, "id", n->member.id);
     if (facts_host(f, n->member.id, value)) json_object_set_new(member, "host", report_string(value));
+    zones_set_json(f, n->member.id, member);
     json_object_set_new(member, "member_role", json_string(status_role(f, n)));
     json_object_set_new(member, "disks", disks_json(n));
     json_object_set_new(member, "links", slow_links_json(n));
@@ -78,6 +81,8 @@ void report_overview(FILE *to, const struct cluster_facts *f, const struct probl
     json_object_set_new(root, "volumes", json_array());
     json_object_set_new(root, "slow", slow_notes(f));
     json_object_set_new(root, "summary", json_string(health_summary(f).text));
+    json_object_set_new(root, "files_outlook", outlook_of_files(f, problems));
+    json_object_set_new(root, "repair_outlook", outlook_of_repair(f, problems));
     json_set_number(root, "survives", health_survives(f));
     json_object_set_new(root, "copies", copies_of_cluster(f, &copies) ? placement_json(&copies) : json_null());
     json_object_set_new(root, "mount_activity", clients_json(f, true));

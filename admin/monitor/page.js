@@ -127,7 +127,8 @@ function memberRow(m, leader) {
   const row = element("tr", "", m.id === leader ? "leader" : m.answered ? "" : "down");
   row.classList.toggle("faulty", m.problems.length > 0);
   row.title = m.problems.join("\n");
-  const cells = [m.id, m.answered ? m.role : "no answer", m.member_role, m.host ?? UNKNOWN, m.address,
+  const cells = [m.id, m.answered ? m.role : "no answer", m.member_role, m.host ?? UNKNOWN,
+    m.zone ?? UNKNOWN, m.address,
     m.version ?? UNKNOWN, count(m.term), count(m.applied), count(m.answered ? m.lag : null),
     bytes(m.missing_bytes), duration(m.sync_us_p99), bytes(m.log_disk_bytes)];
   row.append(...cells.map(text => element("td", text)));
@@ -182,14 +183,19 @@ function setList(id, items) {
   byId(id).replaceChildren(...wanted);
 }
 
-function drawHealth({ health, problems, warnings = [], findings = [], slow = [], summary = "" }) {
+function sinceText(finding) {
+  return finding?.since ? `, since ${date(finding.since)}${finding.since_is_exact ? "" : " or earlier"}` : "";
+}
+
+function drawHealth({ health, problems, warnings = [], findings = [], slow = [], summary = "", ...outlook }) {
   if (byId("summary").textContent !== summary) byId("summary").textContent = summary;
   document.title = `quorumfs: ${health}`;
   if (byId("health").textContent !== health) {
     Object.assign(byId("health"), { textContent: health, className: `badge ${health}` });
   }
   document.querySelector("main").classList.toggle("stale", health === "disconnected");
-  setList("problems", problems.map(withCommands));
+  setList("problems", problems.map(text => [...withCommands(text), sinceText(findings.find(f => f.text === text))]));
+  setList("outlook", [outlook.files_outlook, outlook.repair_outlook].filter(Boolean));
   setList("warnings", warnings.map(withCommands));
   setList("remedies", findings.map(f => [`${f.code} (${f.label}): `, ...withCommands(f.remedy)]));
   setList("slow", slow);

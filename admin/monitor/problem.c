@@ -271,9 +271,13 @@ json_t *problems_sentences(const struct problems *list, uint64_t node)
 
 static json_t *finding_json(const struct problem *p)
 {
-    return json_pack("{ss ss ss ss ss ss sb}", "code", problem_code_name(p->code), "severity",
-                     problem_severity_name(p->severity), "subject", p->subject, "label", p->label, "text", p->text,
-                     "remedy", p->remedy, "clearable", p->event != 0);
+    json_t *finding = json_pack("{ss ss ss ss ss ss sb}", "code", problem_code_name(p->code), "severity",
+                                problem_severity_name(p->severity), "subject", p->subject, "label", p->label, "text",
+                                p->text, "remedy", p->remedy, "clearable", p->event != 0);
+    if (!p->onset.time) return finding;
+    json_object_set_new(finding, "since", json_integer(p->onset.time));
+    json_object_set_new(finding, "since_is_exact", json_boolean(p->onset.is_exact));
+    return finding;
 }
 
 void problems_set_json(const struct problems *list, json_t *object)

@@ -43,6 +43,11 @@ struct problem_case {
     struct problem_members fullest; /* the members that `detail` names as the cause of a full cluster */
 };
 
+struct problem_onset {
+    int64_t time;  /* in seconds since 1970 */
+    bool is_exact; /* Otherwise the problem may have begun earlier. */
+};
+
 struct problem {
     enum problem_code code;
     enum problem_severity severity;
@@ -50,8 +55,9 @@ struct problem {
     uint64_t grade, event;
     struct problem_members fullest;
     enum problem_remedy remedy_kind;
-    char *subject; /* It has no host names, so that it stays the same when they become known or change. */
-    char *label;   /* the subject with the host names */
+    struct problem_onset onset; /* zero until outlook_date() sets it */
+    char *subject;              /* It has no host names, so that it stays the same when they become known or change. */
+    char *label;                /* the subject with the host names */
     char *text, *remedy;
 };
 

@@ -5,6 +5,7 @@
 
 #include "admin/client/host/account_name.h"
 #include "admin/client/reports/copies.h"
+#include "admin/client/reports/zones.h"
 #include "admin/client/identities/identity.h"
 #include "admin/monitor/disks.h"
 #include "admin/monitor/memory.h"
@@ -296,6 +297,28 @@ static void check_membership(struct problems *list, const struct cluster_facts *
                     .remedy = n->answered ? REMEDY_USUAL : REMEDY_DROP_LEARNER);
 }
 
+/* ---- zones ---- */
+
+/* The operator can accept a layout. The warning returns when the members of the zone or the kind of risk change. */
+static void check_zone(void *arg, const struct zone_warning *w)
+{
+    struct problems *list = arg;
+    const struct kv_copies_status *copies = list->facts->nodes[list->facts->leader].status.copies;
+    const unsigned lasting = w->risks & (ZONE_HOLDS_VOTES | ZONE_HOLDS_COPIES);
+    uint64_t event = lasting, storing = 0;
+    for (unsigned i = 0; i < w->zone->n; i++) {
+        const struct kv_member_copies *member = copies ? kv_copies_member(copies, w->zone->ids[i]) : NULL;
+        storing += member && !member->witness;
+        event += hash_mix(w->zone->ids[i]);
+    }
+    const bool copies_help = lasting == ZONE_HOLDS_COPIES && copies && storing < copies_storage_members(copies);
+    PROBLEM_ADD(list, ZONE_AT_RISK, .kind = "zone", .name = w->zone->name.text, .detail = w->members, .amount = w->harm,
+                .advice = shown_number((struct status_number){true, storing + 1}).text, .event = lasting ? event : 0,
+                .remedy = !lasting      ? REMEDY_HELP_OTHER_ZONES
+                          : copies_help ? REMEDY_OUTNUMBER_ZONE
+                                        : REMEDY_USUAL);
+}
+
 /* ---- maintenance ---- */
 
 static void check_certificate(struct problems *list, const struct cluster_facts *f, struct problem_case holder,
@@ -344,6 +367,7 @@ void warnings_find(struct problems *list, const struct cluster_facts *f)
 {
     if (f->leader >= 0) check_cluster(list, f);
     if (f->leader >= 0) placement_warnings(list, f->nodes[f->leader].status.copies);
+    zones_each_warning(f, NULL, NULL, check_zone, list);
     for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++) {
         if (!n->is_member || n->stranger) continue;
         if (f->leader >= 0) check_membership(list, f, n);

@@ -6,6 +6,8 @@
 
 #include "admin/client/reports/at_risk.h"
 #include "admin/client/reports/preview.h"
+#include "admin/client/reports/zones.h"
+#include "admin/client/zone_setting.h"
 #include "admin/setup/host.h"
 
 int membership_open(const struct machine *m, struct admin *a)
@@ -50,6 +52,20 @@ int membership_enter(const struct machine *m, uint64_t replaces)
 }
 
 int membership_promote(const struct machine *m) { return join(m, membership_intent(m, CHANGE_FINISH_JOIN, 0)); }
+
+int membership_settle_zone(const struct machine *m, const char *zone)
+{
+    struct admin a;
+    int code = membership_open(m, &a);
+    if (!code && !zone) admin_refresh(&a);
+    if (!code && zone) code = admin_find_leader(&a);
+    if (!code && zone) code = zone_set(&a, m->node.id, zone);
+    if (!code && zone) printf("zone: %s\n", zone[0] ? zone : "this machine");
+    fflush(stdout);
+    if (!code) zones_print_warnings(stderr, &a.f, NULL, NULL);
+    admin_close(&a);
+    return code;
+}
 
 /* ---- leaving ---- */
 

@@ -12,6 +12,7 @@
 #include "admin/client/reports/copies.h"
 #include "admin/client/identities/enroll.h"
 #include "admin/client/files.h"
+#include "admin/client/zone_setting.h"
 #include "admin/setup/host.h"
 #include "admin/setup/identities.h"
 #include "admin/setup/membership.h"
@@ -40,6 +41,7 @@ static int check_role(const struct setup *s)
     const char *option = r->address ? "--address" : r->data ? "--data" : r->http ? "--http" : NULL;
     if (!option)
         option = r->witness ? "--witness" : r->store_count ? "--store" : r->remove_store ? "--remove-store" : NULL;
+    if (!option && r->zone) option = "--zone";
     if (option && role != ROLE_NODE)
         return usage_error(r->command, "%s does not apply: with the role %s, this machine runs no node", option,
                            identity_role_name(role));
@@ -85,12 +87,25 @@ static int begin(struct setup *s)
     return code ? code : machine_save(m, STAGE_STARTED);
 }
 
+static bool has_machine_options(const struct setup_request *r)
+{
+    return r->address || r->mount || r->data || r->http || r->mount_options || r->zone || r->store_count ||
+           r->remove_store || r->writeback || r->no_mount || r->compression;
+}
+
+/* Months later, the owner may not know which of the two commands has set up a member, so both change its options. */
+static bool changes_options(const struct setup *s)
+{
+    const struct setup_request *r = &s->request;
+    return s->machine.stage >= STAGE_MEMBER && !r->has_token && !r->standby && has_machine_options(r);
+}
+
 /* An unfinished `join` may also be repeated with a new token of the same cluster, which then stays unused. */
 static bool is_repetition(const struct setup *s)
 {
     const struct machine *m = &s->machine;
     struct cluster known;
-    if (m->founder || s->request.founder) return m->founder == s->request.founder;
+    if (m->founder || s->request.founder) return m->founder == s->request.founder || changes_options(s);
     if (!s->request.has_token || memcmp(m->token, s->request.token.grant.id, sizeof m->token) == 0) return true;
     return m->stage < STAGE_DONE && m->role == s->request.token.grant.role && cluster_load(m->dir, &known) == 0 &&
            machine_shares_address(&known, &s->request.members);
@@ -100,14 +115,20 @@ static int resume(struct setup *s)
 {
     struct machine *m = &s->machine;
     if (m->stage == STAGE_LEAVING) return fail(EXIT_FAILED, "`quorumfs leave` was interrupted; repeat it first");
-    if (!is_repetition(s) && !s->request.has_token && (s->request.store_count || s->request.remove_store))
-        return fail(EXIT_FAILED, "%s was set up by `%s`, and was left unchanged; run `quorumfs disk %s DIR%s`",
-                    machine_subject(m), m->founder ? "init" : "join", s->request.store_count ? "add" : "remove",
-                    machine_option(m).text);
+    if (!is_repetition(s) && !s->request.has_token && m->stage < STAGE_DONE)
+        return fail(EXIT_FAILED, "the set-up of %s was interrupted, and nothing was changed; repeat `quorumfs %s%s`",
+                    machine_subject(m), m->founder ? "init" : "join", machine_option(m).text);
+    if (!is_repetition(s) && !s->request.has_token && !s->request.adopt)
+        return fail(EXIT_FAILED,
+                    "%s already belongs to a cluster, and was left unchanged. To change its settings, add the options; "
+                    "`quorumfs leave%s` is only needed to give up that cluster",
+                    machine_subject(m), machine_option(m).text);
     if (!is_repetition(s) || (s->request.adopt && !m->adopts))
         return fail(EXIT_FAILED,
                     "%s already belongs to a cluster, and was left unchanged; run `quorumfs leave%s` first",
                     machine_subject(m), machine_option(m).text);
+    if (s->request.founder && !m->founder)
+        notice("note: %s has joined a cluster, so only its options change", machine_subject(m));
     int code = check_role(s);
     if (!code) code = host_of(m)->load(m);
     if (!code) code = host_select_identity(m);
@@ -120,8 +141,8 @@ static int resume(struct setup *s)
 static int enroll(struct setup *s)
 {
     struct machine *m = &s->machine;
-    const struct setup_standby *standby = &s->request.standby;
-    int code = standby->arg ? standby->enroll(m, standby->arg) : EXIT_OK;
+    const struct setup_standby *standby = s->request.standby;
+    int code = standby ? standby->enroll(m, standby->arg) : EXIT_OK;
     const struct token_command again = token_command_for(&s->request.token.grant);
     if (!code)
         code = m->founder ? identities_create(m)
@@ -168,9 +189,9 @@ static int configure_new_cluster(const struct machine *m, const struct setup_sta
 {
     struct cluster cluster;
     int code = cluster_parse("init", m->dir, &cluster);
-    if (!code && standby->arg) code = standby->follow(&cluster, standby->arg);
+    if (!code && standby) code = standby->follow(&cluster, standby->arg);
     if (m->adopts) return code;
-    if (!code && !standby->arg && geteuid() != 0) up_own_root(&cluster);
+    if (!code && !standby && geteuid() != 0) up_own_root(&cluster);
     if (!code) code = choose_copies(&cluster);
     return code ? code : schedule_snapshots(&cluster);
 }
@@ -211,7 +232,7 @@ static int run_node(struct setup *s)
     if (!code) code = host_of(m)->start_node(m, s->restart);
     if (!code) code = replace_recall(m, grant);
     if (!code && m->stage == STAGE_ENROLLED) {
-        code = m->founder ? form_cluster(m, &s->request.standby) : membership_enter(m, grant->replaces);
+        code = m->founder ? form_cluster(m, s->request.standby) : membership_enter(m, grant->replaces);
         if (!code) code = machine_save(m, STAGE_MEMBER);
         if (!code && m->founder) code = host_of(m)->start_node(m, false);
     }
@@ -303,7 +324,9 @@ static int run_stages(struct setup *s)
     if (!code && m->stage == STAGE_DONE && !m->no_mount) code = host_of(m)->add_quickstat(m);
     if (!code && m->role == ROLE_NODE) code = run_node(s);
     if (!code) code = m->no_mount ? finish_unmounted(m) : mount_or_revert(m, &former);
-    return code || !m->founder || m->adopts || s->request.standby.arg ? code : invite(m);
+    if (!code && m->role == ROLE_NODE && (s->request.zone || !m->founder))
+        code = membership_settle_zone(m, s->request.zone);
+    return code || !m->founder || !s->request.founder || m->adopts || s->request.standby ? code : invite(m);
 }
 
 static int run_locked(struct setup *s)
@@ -336,6 +359,7 @@ int setup_run(const struct setup_request *request)
     const char *dir = request->dir;
     int code = request->founder || request->has_token ? EXIT_OK : check_tokenless(request);
     if (!code) code = settings_check_syntax(request);
+    if (!code && request->zone) code = zone_check_name(request->command, request->zone);
     if (!code && !dir) code = system_check(request->command);
     if (!code) code = settings_make_directory(&s, dir ? dir : MACHINE_SYSTEM_DIR, 0755);
     if (!code) code = machine_load(dir, &s.machine);

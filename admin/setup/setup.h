@@ -13,22 +13,23 @@ struct machine;
 struct setup_standby {
     int (*enroll)(const struct machine *m, const void *arg);       /* before the machine gets identities of its own */
     int (*follow)(const struct cluster *cluster, const void *arg); /* before the first snapshot */
-    const void *arg;                                               /* NULL without --standby */
+    const void *arg;
 };
 
 /* The arguments of `quorumfs init` or `join`. An option that was not given is NULL. */
 struct setup_request {
     const char *command;
-    const char *address, *mount, *dir, *data, *http, *mount_options;
+    const char *address, *mount, *dir, *data, *http, *mount_options, *zone;
     const char *const *stores, *remove_store;
     size_t store_count;
     bool writeback, witness, no_mount;
-    bool founder;           /* the command is `init` */
-    bool has_token;         /* without one, `join` only repeats an earlier `join` */
-    struct token token;     /* of `join` */
-    struct cluster members; /* in the token */
-    struct setup_standby standby;
-    int (*adopt)(struct machine *m); /* adopt_examine() with --adopt, and otherwise NULL */
+    bool compression;                    /* The caller enables it. */
+    bool founder;                        /* the command is `init` */
+    bool has_token;                      /* without one, `join` only repeats an earlier `join` */
+    struct token token;                  /* of `join` */
+    struct cluster members;              /* in the token */
+    const struct setup_standby *standby; /* NULL without --standby */
+    int (*adopt)(struct machine *m);     /* adopt_examine() with --adopt, and otherwise NULL */
 };
 /* These functions print their errors and return an exit code. */
 int setup_run(const struct setup_request *request);

@@ -294,6 +294,8 @@ int standby_run_init(struct setup_request *setup, const struct pairing_request *
                     "`quorumfs standby follow TOKEN%s`",
                     machine_subject(&m), machine_option(&m).text);
     if (in_use) code = pairing_prepare(m.dir, NULL, request, &pairing);
-    setup->standby = (struct setup_standby){prepare_machine, follow_with_new_cluster, request};
-    return code ? code : setup_run(setup);
+    const struct setup_standby steps = {prepare_machine, follow_with_new_cluster, request};
+    struct setup_request with_steps = *setup;
+    with_steps.standby = &steps;
+    return code ? code : setup_run(&with_steps);
 }

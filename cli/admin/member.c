@@ -4,7 +4,9 @@
 #include "admin/change/run.h"
 #include "admin/client/address.h"
 #include "admin/client/reports/copies.h"
+#include "admin/client/reports/zones.h"
 #include "admin/client/member_name.h"
+#include "admin/client/zone_setting.h"
 #include "admin/client/identities/revocation.h"
 #include "util/json.h"
 
@@ -18,13 +20,15 @@ static const char usage[] =
     "       quorumfs member promote ID\n"
     "       quorumfs member remove ID [--revoke] [--force] [--dry-run] | ID --cancel\n"
     "       quorumfs member replace OLD NEW=ADDR [--force] [--dry-run]\n"
-    "       quorumfs member ok-to-stop MEMBER... [--wait TIME]\n"
+    "       quorumfs member zone ID NAME\n"
+    "       quorumfs member ok-to-stop (MEMBER... | --zone NAME) [--wait TIME]\n"
     "\n"
     "  list        show each member, whether it is a voter or a learner, and how many entries it has\n"
     "  add         add a node that was started with --join; it becomes a voter once it has caught up\n"
     "  promote     make a learner a voter once it has caught up\n"
     "  remove      move a member's data to the others and remove it; it may be unreachable or the leader\n"
     "  replace     add NEW, promote it, move OLD's data away, then remove OLD\n"
+    "  zone        name the room or hypervisor whose members fail together; '' makes the member's machine its zone\n"
     "  ok-to-stop  exit with 0 if every file stays readable and writes continue without these members, else with 1\n";
 
 static const char transfer_usage[] =
@@ -33,7 +37,7 @@ static const char transfer_usage[] =
     "Transfers leadership to member ID, or to the most up-to-date voter. Writes pause briefly and none is lost.\n";
 
 struct member_args {
-    const char *spec;
+    const char *spec, *zone;
     uint64_t timeout_ms, wait_ms;
     bool learner, json, revoke, force, cancel, dry_run;
 };
@@ -51,6 +55,17 @@ static bool parse_new(const char *text, uint64_t *id, char addr[ADDR_MAX])
     return parse_id(digits, id);
 }
 
+static void print_zones(const struct cluster_facts *f)
+{
+    const struct zones zones = zones_of(f, NULL, NULL);
+    for (const struct zone *zone = zones.v; zone < zones.v + zones.n; zone++) {
+        if (!zones_given_name(f, zone->ids[0]) && (zone->n == 1 || zones.is_one_machine)) continue;
+        printf("zone %s: %s", zone->name.text, zone->n > 1 ? "nodes" : "node");
+        for (unsigned i = 0; i < zone->n; i++) printf("%s %" PRIu64, i ? "," : "", zone->ids[i]);
+        putchar('\n');
+    }
+}
+
 static void print_list(const struct admin *j)
 {
     const struct node_facts *leader = &j->f.nodes[j->f.leader];
@@ -64,6 +79,7 @@ static void print_list(const struct admin *j)
                leads ? "leads" : !n->answered || n->stranger ? "no answer" : n->listed.fenced ? "fenced" : "follows",
                (unsigned long long)n->listed.match, n->member.addr);
     }
+    print_zones(&j->f);
     printf("the log has %s entries\n", shown_number(leader->status.last).text);
     facts_strangers(stdout, &j->f);
 }
@@ -78,6 +94,7 @@ static void print_list_json(const struct admin *j)
         json_set_number(m, "id", n->member.id);
         json_object_set_new(m, "address", json_string(n->member.addr));
         json_object_set_new(m, "seat", json_string(n->seat));
+        zones_set_json(&j->f, n->member.id, m);
         json_object_set_new(m, "witness", json_boolean(copies_is_witness(&j->f, n)));
         json_object_set_new(m, "leads", json_boolean((int)i == j->f.leader));
         json_object_set_new(m, "answered", json_boolean(n->answered && !n->stranger));
@@ -151,6 +168,23 @@ static int remove_and_revoke(struct admin *j, const struct member_args *a, const
     return code;
 }
 
+static int set_zone(struct admin *j, int argc, char **argv)
+{
+    uint64_t id = 0;
+    if (argc != 2 || !member_text_valid(argv[0]))
+        return usage_error("member", "zone needs a member and a name, such as 3 attic; `member list` shows the zones");
+    int code = zone_check_name("member", argv[1]);
+    if (!code) code = admin_find_leader(j);
+    if (!code) code = member_resolve(&j->f, argv[0], &id);
+    if (!code) code = zone_set(j, id, argv[1]);
+    if (code) return code;
+    char *result = str_printf("its zone is %s", argv[1][0] ? argv[1] : "its machine");
+    admin_say(j, id, slice_str(result));
+    free(result);
+    zones_print_warnings(stderr, &j->f, NULL, NULL);
+    return EXIT_OK;
+}
+
 /* ---- the command line ---- */
 
 static int run(struct admin *j, const char *verb, const struct member_args *a, int argc, char **argv)
@@ -160,7 +194,8 @@ static int run(struct admin *j, const char *verb, const struct member_args *a, i
     bool adds = !strcmp(verb, "add"), replaces = !strcmp(verb, "replace"), lists = !strcmp(verb, "list");
     bool promotes = !strcmp(verb, "promote"), removes = !strcmp(verb, "remove"), transfers = !strcmp(verb, "transfer");
     if (!strcmp(verb, "ok-to-stop")) return a->timeout_ms ? usage_error("member", "ok-to-stop takes --wait instead of --timeout")
-                                                          : ok_to_stop(j, argv, argc, a->wait_ms);
+                                                          : ok_to_stop(j, argv, argc, a->zone, a->wait_ms);
+    if (!strcmp(verb, "zone")) return set_zone(j, argc, argv);
     if (a->cancel && a->dry_run) return usage_error("member", "--cancel does not go with --dry-run");
     if (lists && argc) return usage_error("member", "list takes no arguments");
     if (adds && (argc != 1 || !parse_new(argv[0], &id, addr)))
@@ -206,6 +241,7 @@ static const struct option_row member_options[] = {
      .verbs = "remove replace"},
     {"--wait TIME", OPTION_TIME, FIELD(wait_ms), "keep checking for this long until the members can stop", .max = KV_OUT_AFTER_MAX_S * UINT64_C(1000),
      .verbs = "ok-to-stop"},
+    {"--zone NAME", OPTION_TEXT, FIELD(zone), "check for all members in this zone, or on this machine", .verbs = "ok-to-stop", .once = true},
     {0},
 };
 static const struct option_row transfer_options[] = {COMMON_OPTIONS, {0}};
@@ -215,7 +251,7 @@ static const char notes[] = "The address of one running member is enough for -C.
                             "Exit codes: 0 done or nothing to do, 1 refused, 2 usage error, 3 no leader or timed out.\n";
 
 static const struct command_line member_line = {.name = "member", .usage = usage, .notes = notes, .options = member_options,
-                                                .verbs = "list add promote remove replace ok-to-stop", .operands = OPERANDS_ANY};
+                                                .verbs = "list add promote remove replace zone ok-to-stop", .operands = OPERANDS_ANY};
 static const struct command_line transfer_line = {
     .name = "transfer", .usage = transfer_usage, .notes = notes, .options = transfer_options, .operands = 1};
 

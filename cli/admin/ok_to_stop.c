@@ -3,36 +3,89 @@
 
 #include <jansson.h>
 #include <stdlib.h>
+#include <strings.h>
 
 #include "admin/client/reports/copies.h"
 #include "admin/client/reports/diagnose.h"
 #include "admin/client/host/kept_pages.h"
 #include "admin/client/member_name.h"
 #include "admin/client/reports/preview.h"
+#include "admin/client/reports/zones.h"
+#include "util/text.h"
 
 #define POLL_MS 500
 
-static int check_names(char **names, int count)
+/* The members that are to stop. */
+struct selection {
+    struct forecast_change change;
+    size_t count;
+};
+
+static int check_names(char **names, int count, const char *zone)
 {
-    if (count < 1 || count > (int)RAFT_PEERS_MAX)
-        return usage_error("member", "ok-to-stop needs the numbers or host names of 1 to %u members", RAFT_PEERS_MAX);
+    if (zone && !zone[0]) return usage_error("member", "--zone needs the name of a zone");
+    if ((count < 1 && !zone) || count > (int)RAFT_PEERS_MAX)
+        return usage_error("member", "ok-to-stop needs the numbers or host names of 1 to %u members, or --zone NAME",
+                           RAFT_PEERS_MAX);
     for (int i = 0; i < count; i++)
-        if (!member_text_valid(names[i]))
+        if (!names[i][0] || (strspn(names[i], "-0123456789") == strlen(names[i]) && !member_text_valid(names[i])))
             return usage_error("member", "'%s' is not a valid member number or host name", names[i]);
     return EXIT_OK;
 }
 
-static int resolve(struct cluster_facts *f, const char *dir, char **names, int count, uint64_t *ids)
+static void select_member(struct selection *s, uint64_t id)
 {
-    for (int i = 0; i < count; i++) {
-        ids[i] = member_of_this_machine(f, dir, names[i]);
-        int code = ids[i] ? EXIT_OK : member_resolve(f, names[i], &ids[i]);
-        if (code) return code;
-        const struct node_facts *n = facts_find(f, ids[i]);
-        if (!n || !n->is_member)
-            return fail(EXIT_FAILED, "node %" PRIu64 " is not a member; see `quorumfs member list`", ids[i]);
+    for (size_t i = 0; i < s->count; i++)
+        if (s->change.stop[i] == id) return;
+    check(s->count < RAFT_PEERS_MAX);
+    s->change.stop[s->count++] = id;
+}
+
+/* Unrelated machines of that name are all selected, which errs towards a refusal. Returns false if no zone has the
+ * name. With `only_groups`, a machine with one member does not count, because member_resolve() knows more about it. */
+static bool select_zone(struct selection *s, const struct cluster_facts *f, const char *name, bool only_groups)
+{
+    const struct zones zones = zones_of(f, NULL, NULL);
+    bool found = false;
+    for (const struct zone *zone = zones.v; zone < zones.v + zones.n; zone++) {
+        if (strcasecmp(zone->name.text, name) != 0) continue;
+        if (only_groups && zone->n == 1 && !zones_given_name(f, zone->ids[0])) continue;
+        for (unsigned i = 0; i < zone->n; i++) select_member(s, zone->ids[i]);
+        found = true;
     }
+    return found;
+}
+
+/* A host that is also the name of a zone stops its own members too, even if those are in another zone. */
+static void select_host(struct selection *s, const struct cluster_facts *f, const char *name)
+{
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
+        if (n->is_member && member_has_name(f, n, name)) select_member(s, n->member.id);
+}
+
+static int select_operand(struct selection *s, struct admin *j, const char *name)
+{
+    uint64_t id = member_of_this_machine(&j->f, j->cluster.dir, name);
+    const bool is_zone = name[strspn(name, "0123456789")] && select_zone(s, &j->f, name, true);
+    if (is_zone) select_host(s, &j->f, name);
+    if (is_zone && !id) return EXIT_OK;
+    const int code = id ? EXIT_OK : member_resolve(&j->f, name, &id);
+    if (code) return code;
+    const struct node_facts *n = facts_find(&j->f, id);
+    if (!n || !n->is_member)
+        return fail(EXIT_FAILED, "node %" PRIu64 " is not a member; see `quorumfs member list`", id);
+    select_member(s, id);
     return EXIT_OK;
+}
+
+static int resolve(struct selection *s, struct admin *j, char **names, int count, const char *zone)
+{
+    int code = EXIT_OK;
+    if (zone && !select_zone(s, &j->f, zone, false))
+        return fail(EXIT_FAILED, "no zone is called '%s'; `quorumfs member list` shows the zones",
+                    text_show(slice_str(zone)).text);
+    for (int i = 0; !code && i < count; i++) code = select_operand(s, j, names[i]);
+    return code;
 }
 
 static void print_verdict(const struct admin *j, const char *objection)
@@ -62,20 +115,20 @@ static char *find_objection(struct admin *j, const struct forecast_change *chang
     }
 }
 
-int ok_to_stop(struct admin *j, char **names, int count, uint64_t wait_ms)
+int ok_to_stop(struct admin *j, char **names, int count, const char *zone, uint64_t wait_ms)
 {
     const uint64_t end = clock_now(io_clock(j->loop)) + wait_ms * NS_PER_MS;
-    int code = check_names(names, count);
+    int code = check_names(names, count, zone);
     for (bool first = true; !code; first = false) {
-        struct forecast_change change = {0};
+        struct selection s = {0};
         admin_refresh(j);
-        if (j->f.leader >= 0) code = resolve(&j->f, j->cluster.dir, names, count, change.stop);
+        if (j->f.leader >= 0) code = resolve(&s, j, names, count, zone);
         if (code) break;
-        char *objection = find_objection(j, &change);
+        char *objection = find_objection(j, &s.change);
         if (!objection && j->f.leader >= 0) {
             struct cluster reachable;
             admin_leader_first(j, &reachable);
-            objection = kept_pages_objection(&reachable, &j->f, change.stop, (size_t)count);
+            objection = kept_pages_objection(&reachable, &j->f, s.change.stop, s.count);
         }
         bool ok = !objection, is_final = ok || clock_now(io_clock(j->loop)) >= end;
         if (is_final)

@@ -5,6 +5,6 @@
 #include "admin/client/admin.h"
 
 /* `names` are ids or host names. It prints the verdict, and returns the exit code. */
-int ok_to_stop(struct admin *j, char **names, int count, uint64_t wait_ms);
+int ok_to_stop(struct admin *j, char **names, int count, const char *zone, uint64_t wait_ms);
 
 #endif

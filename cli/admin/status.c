@@ -2,6 +2,7 @@
 #include "cli/options.h"
 #include "admin/client/reports/copies.h"
 #include "admin/client/reports/preview.h"
+#include "admin/client/reports/zones.h"
 #include "admin/monitor/disks.h"
 #include "admin/monitor/health.h"
 #include "admin/monitor/local.h"
@@ -164,6 +165,7 @@ static void print_json(const struct cluster_facts *f, const struct problems *pro
         json_object_set_new(m, "address", json_string(n->member.addr));
         char host[IDENTITY_NAME_MAX + 1];
         if (facts_host(f, n->member.id, host)) json_object_set_new(m, "host", json_string(host));
+        zones_set_json(f, n->member.id, m);
         json_object_set_new(m, "seat", json_string(n->seat));
         json_object_set_new(m, "answered", json_boolean(n->answered));
         if (n->err) json_object_set_new(m, "error", json_string(err_text(n->err)));

@@ -92,19 +92,10 @@ static char *announce(const char *addr, int listener, const char *token_file)
 }
 
 /* Frees `id`, which may be NULL. */
-static uint64_t hash_id(uint64_t seed, char *id)
-{
-    uint64_t hash = id ? hash64(seed, id, strlen(id)) : seed;
-    free(id);
-    return hash;
-}
-
-/* A reboot ends the programs that hold sessions, and host names are not always unique. The machine's id is
- * confidential, so only a hash leaves the machine. */
+/* A reboot ends the programs that hold sessions, and host names are not always unique. */
 static uint64_t identify_machine(const struct kv_args *a)
 {
-    uint64_t boot = hash_id(0, boot_id());
-    return a->node_name ? boot : hash_id(boot, file_first_line("/etc/machine-id"));
+    return a->node_name ? hash_id(0, boot_id()) : machine_key();
 }
 
 static int serve(const struct kv_args *a, struct scope *scope, const char *given, const char *addr, int listener)

@@ -13,7 +13,7 @@ struct setup_args {
     struct setup_request request;
     struct option_list stores;
     const char *standby;
-    bool adopt, compression;
+    bool adopt;
     struct pairing_request pairing;
 };
 
@@ -30,6 +30,8 @@ struct setup_args {
     {"--remove-store DIR", OPTION_PATH, FIELD(remove_store), "stop using a store that has been retired", .once = true}, \
     {"--http ADDRESS", OPTION_PATH, FIELD(http), \
      "serve /metrics, /health and a status page on HOST:PORT, or stop that with `off`"}, \
+    {"--zone NAME", OPTION_TEXT, FIELD(zone), \
+     "the room or hypervisor whose members fail together, for warnings (default, or with '': this machine)"}, \
     {"--mount DIR", OPTION_PATH, FIELD(mount), "the mount point (default " SYSTEM_MOUNT ", or DIR/mnt with --dir)"}, \
     {"--no-mount", OPTION_ON, FIELD(no_mount), "run only the node, which needs no FUSE"}, \
     {"--mount-options LIST", OPTION_TEXT, FIELD(mount_options), \
@@ -42,8 +44,7 @@ struct setup_args {
 
 static const struct option_row init_options[] = {
     MACHINE_OPTIONS,
-    {"--compression", OPTION_ON, OPTION_FIELD(struct setup_args, compression),
-     "compress new file data, as after `quorumfs compression on`"},
+    {"--compression", OPTION_ON, FIELD(compression), "compress new file data, as after `quorumfs compression on`"},
     {"--adopt", OPTION_ON, OPTION_FIELD(struct setup_args, adopt),
      "continue the cluster of one machine whose data directory has survived a reinstallation"},
     {"--standby TOKEN", OPTION_PATH, OPTION_FIELD(struct setup_args, standby),
@@ -99,7 +100,8 @@ int cmd_init(int argc, char **argv)
         code = usage_error("init", "--via, --rate, --max-lag and --skip-damaged need --standby");
     if (!code && a.standby) code = standby_take_token("init", a.standby, &a.pairing);
     if (!code) code = run(&a);
-    if (!code && a.compression) code = compression_enable("init", a.request.dir ? a.request.dir : MACHINE_SYSTEM_DIR);
+    if (!code && a.request.compression)
+        code = compression_enable("init", a.request.dir ? a.request.dir : MACHINE_SYSTEM_DIR);
     free(a.stores.items);
     return code;
 }

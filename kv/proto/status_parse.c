@@ -163,6 +163,20 @@ static void take_host(struct parser *p, uint64_t id)
     APPEND(p->out->hosts, host);
 }
 
+static void take_zone(struct parser *p, uint64_t id)
+{
+    for (size_t i = 0; i < p->out->members.n; i++)
+        if (p->out->members.v[i].id == id) p->out->members.v[i].zone = p->rest;
+}
+
+static void take_silence(struct parser *p, uint64_t id)
+{
+    struct status_silence silence = {.seconds = number(p), .is_silent = true};
+    silence.is_exact = status_is(p->rest, "exactly");
+    for (size_t i = 0; !p->bad && i < p->out->members.n; i++)
+        if (p->out->members.v[i].id == id) p->out->members.v[i].silence = silence;
+}
+
 static int decode_disk_state(const char *text)
 {
     for (enum log_disk_state state = LOG_DISK_OK; state <= LOG_DISK_FOREIGN; state++)
@@ -396,6 +410,7 @@ static const struct {
     {"mount_kept", take_mount_kept},
     {"mount_mode", take_mount_mode},
     {"peer", take_peer},
+    {"silence", take_silence},
     {"standby", take_standby},
     {"standby_damaged", take_standby_damaged},
     {"standby_error", take_standby_error},
@@ -405,6 +420,7 @@ static const struct {
     {"volume", take_volume},
     {"volume_path", take_volume_path},
     {"volume_public", take_volume_public},
+    {"zone", take_zone},
 };
 
 static void take_numbered(struct parser *p, char *key)

@@ -480,6 +480,8 @@ struct forecast forecast_of(const struct forecast_input *in, const struct foreca
     const struct excess excess = apply(&after, &in->census, change, &load);
     for (unsigned i = 0; i < RAFT_PEERS_MAX; i++) stopped |= budget_find(&after.census.budget, change->stop[i]);
     struct forecast f = assess(&after, stopped);
+    f.stopped_voters = plan_count(stopped & after.census.budget.voters);
+    f.stopped_storage = plan_count(stopped & ~after.census.budget.witnesses);
     f.survives = count_survived(&after, stopped);
     describe_code(&after.census, load.columns, &f);
     f.excess_bytes = excess.bytes;

@@ -57,9 +57,10 @@ struct forecast {
     uint64_t fullest;  /* the present storage member with the least room, or 0 */
     bool quorum, writes;
     unsigned voters, storage_members;
-    unsigned copies;   /* the target */
-    unsigned columns;  /* the K of old data, or 0 for copies */
-    unsigned survives; /* Any so many further members can stop without a fault. */
+    unsigned stopped_voters, stopped_storage; /* those of them that the change switches off */
+    unsigned copies;                          /* the target */
+    unsigned columns;                         /* the K of old data, or 0 for copies */
+    unsigned survives;                        /* Any so many further members can stop without a fault. */
     uint64_t bytes_by_copies[RAFT_PEERS_MAX + 1];
     uint64_t size_bytes, avail_bytes; /* see budget_df() */
     uint64_t coded_bytes;

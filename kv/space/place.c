@@ -630,6 +630,7 @@ static bool is_last_storage(const struct plan_input *in, unsigned member, bool d
 
 int kv__place_admit(struct kv__place *pl, const struct kv_op *op)
 {
+    if (op->code == KV_MEMBER_ZONE) return node_member(*pl->env.node, op->ino, &(struct raft_member){0}) ? 0 : -ENOENT;
     if (op->code != KV_MEMBER_DRAIN && op->code != KV_COPIES_SET && op->code != KV_PARITY_SET) return 0;
     pl->expects_change = true;
     if (op->code != KV_MEMBER_DRAIN) return 0;

@@ -65,7 +65,7 @@ bool kv__place_logs_refuse(struct kv__place *pl);
 
 /* ---- members ---- */
 
-/* Returns the error of a MEMBER_DRAIN that must be refused, and otherwise 0. */
+/* Returns the error of a MEMBER_DRAIN or MEMBER_ZONE that must be refused, and otherwise 0. */
 int kv__place_admit(struct kv__place *pl, const struct kv_op *op);
 /* Returns 0 if the member may be removed. Otherwise it fills in `why`, and returns QE_BUSY if it is too early to tell,
  * -EBUSY if the member has last copies, or -EPERM if it is the last storage member. */

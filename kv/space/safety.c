@@ -1,6 +1,7 @@
 /* safety.c - see safety.h. */
 #include "kv/space/safety.h"
 
+#include "kv/space/zone_risk.h"
 #include "raft/log/space/margin.h"
 
 #define FOLLOWING_S 5 /* A node that is less far behind is following the log. */
@@ -326,6 +327,14 @@ struct forecast safety_forecast(const struct safety_view *v, const struct foreca
     safety_input(v, &in);
     if (change && change->disk.ends_fault) return_withheld(v, change->disk.member, &in.census.budget);
     return forecast_of(&in, change);
+}
+
+unsigned safety_zone_risk(const struct safety_view *v, const struct forecast_change *change,
+                          const uint64_t ids[RAFT_PEERS_MAX])
+{
+    struct forecast_input in;
+    safety_input(v, &in);
+    return zone_risk_of(&in, change, ids);
 }
 
 unsigned safety_survives(const struct safety_view *v) { return safety_forecast(v, NULL).survives; }

@@ -60,6 +60,9 @@ unsigned safety_working_voters(const struct safety_view *v);
 void safety_input(const struct safety_view *v, struct forecast_input *out);
 /* Returns the forecast for that input. `change` may be NULL. */
 struct forecast safety_forecast(const struct safety_view *v, const struct forecast_change *change);
+/* Returns zone_risk_of() for that input. */
+unsigned safety_zone_risk(const struct safety_view *v, const struct forecast_change *change,
+                          const uint64_t ids[RAFT_PEERS_MAX]);
 /* Returns how many more members can fail while every file stays readable and writes continue. */
 unsigned safety_survives(const struct safety_view *v);
 /* Returns true if the voters that `change` does not stop and that have stored the entry form a majority. */

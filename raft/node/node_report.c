@@ -3,6 +3,7 @@
  * Every member sends it to all others, so a new leader already has the reports. A report is a sequence of u64 fields.
  * The receiver ignores fields that it does not know and reads absent ones as 0, so a field can be appended without a
  * new format level. Releases up to 0.3.0 close the connection on an unknown frame, and are sent no reports. */
+#include "raft/links.h"
 #include "raft/node/node_priv.h"
 
 #define REPORT_VALID_NS (5 * NS_PER_S)
@@ -60,6 +61,14 @@ const struct node_report *node_member_report(struct node *n, uint64_t id)
     if (id == n->cfg.id) return &n->report;
     const struct peer *p = node__peer(n, id);
     return p && p->in && clock_now(n->clock) < p->report_until ? &p->report : NULL;
+}
+
+bool node_report_age(struct node *n, uint64_t id, uint64_t *seconds)
+{
+    const struct peer *p = node__peer(n, id);
+    if (!p || !p->report_until) return false;
+    *seconds = (clock_now(n->clock) + REPORT_VALID_NS - p->report_until) / NS_PER_S;
+    return true;
 }
 
 const struct node_report *node_last_report(struct node *n, uint64_t id)

@@ -54,6 +54,7 @@ PUBLIC = ("admin/backup/undelete/choice.h admin/backup/undelete/mounted.h admin/
           "kv/proto/compression.h kv/proto/file_effect.h kv/proto/kept.h kv/proto/limits.h "
           "kv/proto/quota.h kv/proto/repack.h "
           "kv/proto/scan.h kv/proto/standby.h kv/proto/tight.h kv/proto/vouch.h kv/reader.h kv/space/removal.h "
+          "kv/proto/zone.h kv/space/zone_risk.h "
           "kv/space/safety.h kv/space/shortage.h kv/status.h mount/activity.h mount/lock_lease.h "
           "mount/exclusive.h "
           "mount/ops/ops_quota.h mount/proc_status.h mount/restart.h mr/settings.h mr/text.h mr/tls.h raft/links.h "

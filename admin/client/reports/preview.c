@@ -3,6 +3,7 @@
 
 #include "admin/client/member_name.h"
 #include "admin/client/reports/copies.h"
+#include "admin/client/reports/zones.h"
 #include "util/json.h"
 
 struct forecast preview_forecast(const struct cluster_facts *f, const struct forecast_change *change)
@@ -50,9 +51,16 @@ static void print_parity(const struct forecast *before, const struct forecast *a
 
 void preview_print(const struct admin *j, const struct forecast_change *change)
 {
+    preview_print_for(j, change, NULL, true);
+}
+
+void preview_print_for(const struct admin *j, const struct forecast_change *change, const struct status *newcomer,
+                       bool warns_of_zones)
+{
     const struct forecast before = preview_forecast(&j->f, NULL), after = preview_forecast(&j->f, change);
     if (j->json) {
-        put_json(json_pack("{soso}", "before", forecast_json(&before), "after", forecast_json(&after)),
+        put_json(json_pack("{sososo}", "before", forecast_json(&before), "after", forecast_json(&after),
+                           "zone_warnings", zones_sentences(&j->f, change, newcomer)),
                  JSON_INDENT(2) | JSON_PRESERVE_ORDER);
         return;
     }
@@ -71,6 +79,7 @@ void preview_print(const struct admin *j, const struct forecast_change *change)
                after.coding_awaits);
     else if ((change && change->ages) || after.coded_bytes > before.coded_bytes)
         puts("These figures apply once all present data is old enough and has been coded.");
+    if (warns_of_zones) zones_print_warnings(stdout, &j->f, change, newcomer);
     fflush(stdout);
 }
 

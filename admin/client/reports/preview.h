@@ -10,8 +10,11 @@
 struct forecast preview_forecast(const struct cluster_facts *f, const struct forecast_change *change);
 /* Returns the bytes that fallocate has reserved and that would not fit, or 0 if the change does not add to them. */
 uint64_t preview_broken_reservations(const struct cluster_facts *f, const struct forecast_change *change);
-/* Prints the space and the failures survived, before and after the change. */
+/* Prints the space and the failures survived, before and after the change, and the zones that would be at risk. */
 void preview_print(const struct admin *j, const struct forecast_change *change);
+/* The same for a change that may add a node. `newcomer` is its status, or NULL. */
+void preview_print_for(const struct admin *j, const struct forecast_change *change, const struct status *newcomer,
+                       bool warns_of_zones);
 /* See forecast_space_needed(). */
 uint64_t preview_space_needed(const struct cluster_facts *f, const struct forecast_change *change, uint64_t member);
 /* For a change with an excess, says how much space to add: to this member if that suffices, and otherwise to all. */

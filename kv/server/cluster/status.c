@@ -12,6 +12,7 @@
 #include "kv/space/place.h"
 #include "kv/store/cluster/cleared.h"
 #include "kv/store/snapshots/named.h"
+#include "kv/store/space/copies.h"
 #include "kv/server/cluster/upgrade.h"
 #include "kv/store/entries/entry_locks.h"
 #include "kv/store/leases/interrupted.h"
@@ -85,6 +86,20 @@ static void links(struct kv_server *s, const struct raft_status *r, struct buf *
         if (p->id == r->id) continue;
         line(out, "link.%" PRIu64 " %s %" PRIu64 " %" PRIu64, p->id, link_state_name(links_state(table, r->id, p->id)),
              links_rate(table, r->id, p->id), node_backlog_seconds(s->node, p));
+    }
+}
+
+static void members(struct kv_server *s, struct buf *out)
+{
+    struct raft_member all[RAFT_PEERS_MAX];
+    for (uint32_t i = 0, n = node_members(s->node, all); i < n; i++) {
+        const uint64_t id = all[i].id;
+        const struct slice zone = kv__member_zone(s->store->map, id);
+        uint64_t seconds = kv__member_silence(s->store->map, id);
+        if (zone.n) line(out, "zone.%" PRIu64 " %.*s", id, (int)zone.n, (const char *)zone.p);
+        if (node_member_report(s->node, id)) continue;
+        const bool was_heard = node_report_age(s->node, id, &seconds);
+        line(out, "silence.%" PRIu64 " %" PRIu64 " %s", id, seconds, was_heard ? "exactly" : "or more");
     }
 }
 
@@ -345,6 +360,7 @@ void kv_server_status(struct kv_server *s, struct buf *out)
     consensus(s, &st, out);
     links(s, &st.raft, out);
     kv__machines_status(s, out);
+    members(s, out);
     storage(&st, out);
     ssd_cache(log_hot_stats(node_log(s->node)), out);
     shortage_put_status(shortage_of(node_own_report(s->node), node_room_step(s->node), omap_bytes(s->store->map)), out);

@@ -126,6 +126,9 @@ static bool audit_op(const struct kv__conn *c, const struct kv_op *op)
     case KV_COPIES_SET:
         snprintf(action, sizeof action, "copies");
         break;
+    case KV_MEMBER_ZONE:
+        snprintf(action, sizeof action, "member zone %llu", (unsigned long long)op->ino);
+        break;
     case KV_MEMBER_DRAIN:
         snprintf(action, sizeof action, "%s node %llu", op->flags ? "drain" : "stop draining",
                  (unsigned long long)op->ino);

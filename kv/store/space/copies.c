@@ -1,6 +1,8 @@
 /* copies.c - see copies.h. */
 #include "kv/store/space/copies.h"
 
+#include "kv/proto/zone.h"
+
 static const uint8_t settings_key[] = {ROW_COPIES};
 
 struct member_key {
@@ -31,6 +33,7 @@ struct member_row {
     unsigned flags;
     uint32_t silence;
     struct member_space space;
+    struct slice zone; /* borrowed from the map */
 };
 
 static struct member_row load_member(const struct omap *map, uint64_t id)
@@ -44,12 +47,14 @@ static struct member_row load_member(const struct omap *map, uint64_t id)
     member.silence = get_u32(&in);
     member.space.capacity = get_u64(&in);
     member.space.disk_bytes = get_u64(&in);
+    if (!in.bad && reader_left(&in)) member.zone = get_slice16(&in);
     return member;
 }
 
 unsigned kv__member_flags(const struct omap *map, uint64_t id) { return load_member(map, id).flags; }
 uint32_t kv__member_silence(const struct omap *map, uint64_t id) { return load_member(map, id).silence; }
 struct member_space kv__member_space(const struct omap *map, uint64_t id) { return load_member(map, id).space; }
+struct slice kv__member_zone(const struct omap *map, uint64_t id) { return load_member(map, id).zone; }
 
 uint64_t kv__member_flagged_after(const struct omap *map, uint64_t after)
 {
@@ -116,11 +121,12 @@ static int save_member(struct omap *map, uint64_t id, const struct member_row *m
     struct buf row = {0};
     if (id == 0) return -EINVAL;
     put_u8(&row, (uint8_t)member->flags);
-    if (member->silence || member->space.disk_bytes) put_u32(&row, member->silence);
-    if (member->space.disk_bytes) {
+    if (member->silence || member->space.disk_bytes || member->zone.n) put_u32(&row, member->silence);
+    if (member->space.disk_bytes || member->zone.n) {
         put_u64(&row, member->space.capacity);
         put_u64(&row, member->space.disk_bytes);
     }
+    if (member->zone.n) put_slice16(&row, member->zone);
     if (member->flags || row.n > 1)
         omap_put(map, key_of(id, &key), buf_slice(&row));
     else
@@ -149,6 +155,13 @@ static int record_member(struct omap *map, const struct kv_op *op)
     return save_member(map, op->ino, &member);
 }
 
+static int set_zone(struct omap *map, uint64_t id, struct slice name)
+{
+    struct member_row member = load_member(map, id);
+    member.zone = name;
+    return kv_zone_is_storable(name) ? save_member(map, id, &member) : -EINVAL;
+}
+
 int kv__copies_exec(struct omap *map, const struct kv_op *op)
 {
     if (op->code == KV_COPIES_SET) return set_copies(map, op);
@@ -156,6 +169,7 @@ int kv__copies_exec(struct omap *map, const struct kv_op *op)
     if (op->code == KV_COPIES_RECORD) return record_copies(map, op->len);
     if (op->code == KV_MEMBER_MARK) return mark(map, op->ino, op->mode, op->flags);
     if (op->code == KV_MEMBER_SILENT || op->code == KV_MEMBER_SPACE) return record_member(map, op);
+    if (op->code == KV_MEMBER_ZONE) return set_zone(map, op->ino, op->name);
     check(op->code == KV_MEMBER_DRAIN);
     return op->flags > 1 ? -EINVAL : mark(map, op->ino, MEMBER_DRAINING, op->flags ? MEMBER_DRAINING : 0);
 }

@@ -3,7 +3,7 @@
  *     COPIES                   u32 copies, u32 min, u32 out_after_s, u32 recorded, and kv_parity_encode(); the
  *                              last two are left out if only zeros would follow
  *     MEMBER_FLAGS  ordered id u8 flags, u32 seconds of silence, and from LEVEL_0_11 u64 capacity and u64 disk bytes;
- *                              the silence and the space are left out if only zeros would follow
+ *                              from LEVEL_0_12, text16 zone; each is left out if only zeros would follow
  *
  * A cluster without the first row has the default settings. A member without a row has no flags. */
 #ifndef QFS_KV_STORE_COPIES_H
@@ -22,6 +22,8 @@ struct kv_copies kv__copies_load(const struct omap *map);
 unsigned kv__member_flags(const struct omap *map, uint64_t id);
 uint32_t kv__member_silence(const struct omap *map, uint64_t id);
 struct member_space kv__member_space(const struct omap *map, uint64_t id);
+/* The name is empty if the member has none, and is valid until the map changes. */
+struct slice kv__member_zone(const struct omap *map, uint64_t id);
 /* Returns the lowest id above `after` that has a row, or 0. */
 uint64_t kv__member_flagged_after(const struct omap *map, uint64_t after);
 

@@ -15,7 +15,7 @@ expect 2 "needs a directory" manage add
 expect 1 "Mount its disk" manage add bare
 expect 1 "is not a store of this machine.*disk list --dir $WORK/m1" manage remove bare
 expect 1 "not set up by .init. or .join." q disk add bare --dir .
-expect 1 "quorumfs disk add DIR" q join --store bare --dir m1
+expect 1 "Mount its disk" q join --store bare --dir m1
 refute test -e bare
 
 say "the first store gets its owner and the data"

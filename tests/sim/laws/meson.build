@@ -33,6 +33,7 @@ sim_laws_sources = files(
   'test_sim_laws.c',
   'trials.c',
   'world.c',
+  'zone_stories.c',
 )
 # Unlike other tests, these take much longer to run than to compile.
 sim_laws = executable('test_sim_laws', sim_laws_sources, c_args: '-O2',

@@ -29,6 +29,7 @@ extern const struct story limit_stories[];
 extern const struct story claim_stories[];
 extern const struct story command_stories[];
 extern const struct story drop_stories[];
+extern const struct story zone_stories[];
 extern const struct story parity_stories[];
 extern const struct story regain_stories[];
 

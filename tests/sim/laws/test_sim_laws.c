@@ -39,6 +39,7 @@
 #include "tests/sim/laws/story.h"
 
 enum { STEPS = 16, SHORTAGE_EVERY = 4, SEEDS = 400, DISK_SEEDS = 60, COVERING_SEEDS = 40, STORY_SEEDS = 10 };
+enum { ZONE_STORY_SEEDS = 2 };
 enum { PARITY_SEEDS = 16, PARITY_STORY_SEEDS = 4 };
 
 static void write_files(struct laws *w)
@@ -190,6 +191,7 @@ static void tell_stories(const struct story *stories) { tell_with_seeds(stories,
 static void test_stories(void **state)
 {
     tell_stories(remedy_stories);
+    tell_with_seeds(zone_stories, ZONE_STORY_SEEDS);
     tell_stories(restart_stories);
     tell_stories(placement_stories);
     tell_stories(log_stories);

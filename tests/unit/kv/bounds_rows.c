@@ -538,6 +538,7 @@ bool bounds_row(const struct scene *s, size_t number, struct row *out)
         {OP(PARITY_SET)},
         {OP(COPIES_STATUS)},
         {OP(MEMBER_DRAIN, .ino = 2, .flags = 1), GUEST},
+        {OP(MEMBER_ZONE, .ino = 2, .name = slice_str("attic")), GUEST},
         {.op = kv__op_member_mark(2, MEMBER_OUT, MEMBER_OUT), LEADER},
         {.op = kv__op_member_silent(2, 1), LEADER},
         {.op = kv__op_member_space(2, (struct member_space){1, 1}), LEADER},

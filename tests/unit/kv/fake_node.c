@@ -335,6 +335,7 @@ bool node_majority_has_room(const struct node *n) { return node_room(n) > 0; }
 bool node_hand_over(struct node *n) { return false; }
 bool node_commits_stall(const struct node *n) { return false; }
 struct links *node_links(struct node *n) { return n->links; }
+bool node_report_age(struct node *n, uint64_t id, uint64_t *seconds) { return false; }
 uint64_t node_backlog_seconds(struct node *n, const struct raft_peer_status *follower) { return 0; }
 bool node_has_payloads(const struct node *n, const struct log_read *reads, size_t count) { return false; }
 void node_check_space(struct node *n) {}

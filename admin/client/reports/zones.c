@@ -1,0 +1,175 @@
+/* zones.c - see zones.h. */
+#include "admin/client/reports/zones.h"
+
+#include <strings.h>
+
+#include "admin/client/reports/copies.h"
+#include "base/format.h"
+
+/* Where one member is. */
+struct location {
+    uint64_t id;
+    const char *zone, *machine_key; /* Each may be NULL. */
+    struct member_words host;       /* as its node reports it, else as the cluster knows it */
+    struct member_words known_as;   /* as the cluster knows it */
+};
+
+static const char *zone_in(const struct status *s, uint64_t id)
+{
+    for (size_t i = 0; i < s->members.n; i++)
+        if (s->members.v[i].id == id) return s->members.v[i].zone;
+    return NULL;
+}
+
+/* Without a leader, the node that has applied the most entries has the newest names. */
+const char *zones_given_name(const struct cluster_facts *f, uint64_t id)
+{
+    const struct status *best = f->leader >= 0 ? &f->nodes[f->leader].status : NULL;
+    for (const struct node_facts *n = f->nodes; f->leader < 0 && n < f->nodes + f->n; n++)
+        if (n->answered && !n->stranger && (!best || status_or(n->status.applied, 0) > status_or(best->applied, 0)))
+            best = &n->status;
+    return best ? zone_in(best, id) : NULL;
+}
+
+/* ---- grouping ---- */
+
+static struct location locate(const struct cluster_facts *f, const struct node_facts *n)
+{
+    struct location at = {.id = n->member.id, .zone = zones_given_name(f, n->member.id)};
+    at.host = at.known_as = member_machine(f, n);
+    if (n->stranger || !n->status.hostname) return at;
+    at.host = member_words_of(n->status.hostname);
+    at.machine_key = n->status.machine_key;
+    if (!at.known_as.text[0] || !facts_joined(f)) at.known_as = at.host;
+    return at;
+}
+
+static bool is_named(const struct member_words *a, const struct member_words *b)
+{
+    return strcasecmp(a->text, b->text) == 0;
+}
+
+/* Only members with a local address can have no host name, and all of those are on the reader's machine. */
+static bool share_machine(const struct location *a, const struct location *b)
+{
+    if (a->machine_key && b->machine_key)
+        return strcmp(a->machine_key, b->machine_key) == 0 && is_named(&a->host, &b->host);
+    if (!a->host.text[0] || !b->host.text[0]) return true;
+    return is_named(&a->host, &b->host) || is_named(&a->known_as, &b->known_as);
+}
+
+static struct member_words name_of(const struct location *at)
+{
+    return at->zone ? member_words_of(at->zone) : at->known_as;
+}
+
+static bool share_zone(const struct location *a, const struct location *b)
+{
+    const struct member_words first = name_of(a), second = name_of(b);
+    return a->zone || b->zone ? is_named(&first, &second) : share_machine(a, b);
+}
+
+static unsigned locate_all(const struct cluster_facts *f, const struct forecast_change *change,
+                           const struct status *newcomer, struct location all[RAFT_PEERS_MAX])
+{
+    unsigned count = 0;
+    bool joins = change && change->join.id && newcomer && newcomer->hostname;
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n && count < RAFT_PEERS_MAX; n++) {
+        if (!n->is_member || (change && n->member.id == change->leave)) continue;
+        joins = joins && n->member.id != change->join.id;
+        all[count++] = locate(f, n);
+    }
+    if (!joins || count == RAFT_PEERS_MAX) return count;
+    const struct member_words host = member_words_of(newcomer->hostname);
+    all[count] = (struct location){change->join.id, NULL, newcomer->machine_key, host, host};
+    return count + 1;
+}
+
+/* A member joins the first zone with whose members it all agrees, so one without a key never links two machines. */
+struct zones zones_of(const struct cluster_facts *f, const struct forecast_change *change,
+                      const struct status *newcomer)
+{
+    struct location all[RAFT_PEERS_MAX];
+    unsigned zone_of[RAFT_PEERS_MAX];
+    struct zones zones = {.is_one_machine = true};
+    for (unsigned m = 0, count = locate_all(f, change, newcomer, all); m < count; m++) {
+        bool differs[RAFT_PEERS_MAX] = {false};
+        for (unsigned other = 0; other < m; other++) {
+            differs[zone_of[other]] |= !share_zone(&all[m], &all[other]);
+            zones.is_one_machine &= share_machine(&all[m], &all[other]);
+        }
+        for (zone_of[m] = 0; differs[zone_of[m]];) zone_of[m]++;
+        struct zone *zone = &zones.v[zone_of[m]];
+        zones.n += zone->n == 0;
+        if (!zone->name.text[0]) zone->name = name_of(&all[m]);
+        zone->ids[zone->n++] = all[m].id;
+    }
+    zones.is_one_machine &= zones.n == 1;
+    return zones;
+}
+
+void zones_set_json(const struct cluster_facts *f, uint64_t id, json_t *object)
+{
+    const struct zones zones = zones_of(f, NULL, NULL);
+    for (const struct zone *zone = zones.v; zone < zones.v + zones.n; zone++)
+        for (unsigned i = 0; i < zone->n && zone->name.text[0]; i++)
+            if (zone->ids[i] == id) json_object_set_new(object, "zone", json_string(zone->name.text));
+}
+
+/* ---- warnings ---- */
+
+static const char *harm_of(unsigned risks)
+{
+    const bool loses = risks & (ZONE_HOLDS_COPIES | ZONE_LOSES_DATA);
+    if (risks & ZONE_HOLDS_VOTES) return loses ? "stop the cluster, and could lose data" : "stop the cluster";
+    if (risks & ZONE_STOPS_WRITES) return loses ? "stop writes, and could lose data" : "stop writes";
+    return risks & ZONE_LOSES_DATA ? "lose data" : "lose any data whose copies are placed there";
+}
+
+static void put_members(struct buf *out, const struct cluster_facts *f, const struct zone *zone)
+{
+    for (unsigned i = 0; i < zone->n; i++) {
+        buf_printf(out, "%s", i == 0 ? "nodes " : i + 1 < zone->n ? ", " : " and ");
+        member_put_id(out, f, zone->ids[i]);
+    }
+}
+
+void zones_each_warning(const struct cluster_facts *f, const struct forecast_change *change,
+                        const struct status *newcomer, void (*found)(void *arg, const struct zone_warning *warning),
+                        void *arg)
+{
+    const struct zones zones = zones_of(f, change, newcomer);
+    const struct safety_view view = copies_view(f);
+    if (!view.leader || zones.is_one_machine) return;
+    for (const struct zone *zone = zones.v; zone < zones.v + zones.n; zone++) {
+        const unsigned risks = zone->n > 1 ? safety_zone_risk(&view, change, zone->ids) : 0;
+        struct buf members = {0};
+        if (!risks) continue;
+        put_members(&members, f, zone);
+        found(arg, &(struct zone_warning){zone, risks, (const char *)members.p, harm_of(risks)});
+        buf_free(&members);
+    }
+}
+
+static void add_sentence(void *sentences, const struct zone_warning *w)
+{
+    json_array_append_new(
+        sentences, json_sprintf("the loss of the zone %s, with %s, would %s", w->zone->name.text, w->members, w->harm));
+}
+
+json_t *zones_sentences(const struct cluster_facts *f, const struct forecast_change *change,
+                        const struct status *newcomer)
+{
+    json_t *sentences = json_array();
+    zones_each_warning(f, change, newcomer, add_sentence, sentences);
+    return sentences;
+}
+
+void zones_print_warnings(FILE *to, const struct cluster_facts *f, const struct forecast_change *change,
+                          const struct status *newcomer)
+{
+    json_t *sentences = zones_sentences(f, change, newcomer);
+    for (size_t i = 0; i < json_array_size(sentences); i++)
+        fprintf(to, "warning: %s%s\n", change ? "afterwards, " : "", json_string_value(json_array_get(sentences, i)));
+    json_decref(sentences);
+}
