@@ -76,8 +76,10 @@ static void forget(struct node_data *nd, struct node_range range, unsigned flags
     data__holding_healed(nd, range.index);
 }
 
+/* Peers keep asking for the old columns of lost data. Damage there says nothing about the share that counts. */
 void data__damage_corrupt(struct node_data *nd, struct node_range range)
 {
+    if (data__share_excludes(nd, range)) return;
     uint32_t bytes = damage_set_change(&nd->damage.set, range, 0, DAMAGE_CORRUPT);
     if (!bytes) return;
     note_unsettled(nd, range.index);

@@ -201,7 +201,9 @@ static void lost_page_costs_only_its_file(uint64_t seed)
     laws_sleep(w, LAWS_NOTICE_MS);
     give_up(w, dead);
     AWAIT(w, files_with(w, k - 1, 2) >= w->nfiles - 2 && !laws_copies(w)->parity.pending_bytes);
-    laws_sleep(w, 30000);
+    laws_sleep(w, LAWS_NOTICE_MS);
+    for (unsigned s = 0; s < 70; s++, laws_sleep(w, 1000)) /* The holders keep asking for the damaged page. */
+        REQUIRE(w, laws_copies(w)->short_bytes < FILE_BYTES);
     const unsigned lost = scrub_and_read(w);
     REQUIRE(w, reporter_of(w, &damaged) && files_with(w, k - 1, 2) == w->nfiles - lost);
 
