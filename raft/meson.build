@@ -41,6 +41,7 @@ raft_sources = files(
   'data/repair_tally.c',
   'data/scrub.c',
   'data/share.c',
+  'data/stock.c',
   'data/stripe.c',
   'data/surplus.c',
   'data/vacancy.c',

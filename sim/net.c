@@ -348,6 +348,7 @@ static void hand_over(struct end *e, const struct packet *p)
 {
     struct slice s = slice_of(p->p, p->n);
     e->net->stats.frames++;
+    e->net->stats.frames_by_type[p->type]++;
     e->net->stats.bytes += p->n;
     note(e, "frame", hash64(p->type, s.p, s.n));
     enter(e);

@@ -71,6 +71,7 @@ void sim_reset(struct sim_net *n, unsigned a, unsigned b);
 
 struct sim_net_stats {
     uint64_t frames, bytes; /* delivered */
+    uint64_t frames_by_type[UINT8_MAX + 1];
     uint64_t lost, doubled, reordered, corrupted, delayed, alone, resets, timeouts, refused, dials;
     uint64_t connections; /* ends that are open now */
 };

@@ -56,6 +56,7 @@ bool data__peer_is_heard(const struct node_data *nd, uint64_t id);    /* It is c
 bool data__peer_is_prompt(const struct node_data *nd, uint64_t id);   /* Nor has it been late with a reply. */
 /* Lists the members, except those that are being removed. */
 uint32_t data__members(const struct node_data *nd, uint64_t ids[RAFT_PEERS_MAX]);
+struct band_members data__member_set(const struct node_data *nd); /* the same members */
 
 /* ---- lookup.c ---- */
 

@@ -119,7 +119,7 @@ void data__encode(void *nd, struct repair_fetch *repair)
     const struct band_members owners = confirmed_owners(e, &b);
     e->rows = stripe_rows_of(e->stripe, part);
     e->copy = (struct repair_fetch){.request = repair->request, .done = copied};
-    data__fetch_column(nd, &e->copy, &owners, FETCH_PROMPT_OWNERS);
+    data__fetch_column(nd, &e->copy, &(struct fetch_sources){.scope = FETCH_PROMPT_OWNERS, .owners = owners});
 }
 
 void data__encodings_free(struct data_coding *coding)

@@ -88,6 +88,13 @@ static uint64_t cost_of(const struct fetch *f, struct data_peer peer, const stru
     return request->spare_leader && peer.id == data__view(nd).leader ? cost + COST_LEADER : cost;
 }
 
+static bool has_denied(const struct fetch *f, uint64_t id)
+{
+    for (uint32_t i = 0; i < f->ndenied; i++)
+        if (f->denied[i] == id) return true;
+    return f->stock && f->wanted & ~data__stock_of(f->stock, id);
+}
+
 /* Returns DATA_PEERS if no peer is left. A node of another history asks none, because its indexes name other bytes. */
 static uint32_t best_slot(const struct fetch *f)
 {
@@ -98,17 +105,11 @@ static uint32_t best_slot(const struct fetch *f)
     uint32_t best = DATA_PEERS;
     for (uint32_t slot = 0; slot < DATA_PEERS && !raft_forsaken(nd->core); slot++) {
         struct data_peer peer = nd->host.peer(nd->host.arg, slot);
-        uint64_t cost = peer.out && !(f->tried & 1u << slot) ? cost_of(f, peer, &copies) : UINT64_MAX;
+        const bool is_open = peer.out && !(f->tried & 1u << slot) && !has_denied(f, peer.id);
+        uint64_t cost = is_open ? cost_of(f, peer, &copies) : UINT64_MAX;
         if (cost < least) least = cost, best = slot;
     }
     return best;
-}
-
-static bool has_denied(const struct fetch *f, uint64_t id)
-{
-    for (uint32_t i = 0; i < f->ndenied; i++)
-        if (f->denied[i] == id) return true;
-    return false;
 }
 
 /* A node that installs a checkpoint lacks the newest configuration, so it uses the leader's. */
@@ -141,22 +142,23 @@ static void ask_next(struct fetch *f)
     finish(f, moved || f->repair->silent.n ? -ENOTCONN : QE_GONE, (struct slice){0});
 }
 
-void data__fetch_column(struct node_data *nd, struct repair_fetch *repair, const struct band_members *owners,
-                        enum fetch_scope scope)
+void data__fetch_column(struct node_data *nd, struct repair_fetch *repair, const struct fetch_sources *sources)
 {
     if (data__view(nd).stopped) return;
     struct fetch *f = xmalloc(sizeof *f);
     *f = (struct fetch){
         .data = nd, .repair = repair, .id = ++nd->fetcher.last_id, .settled = settled_generation(nd, &repair->request)};
-    f->scope = scope;
-    f->owners = *owners;
+    f->scope = sources->scope;
+    f->owners = sources->owners;
+    f->stock = sources->stock;
+    f->wanted = sources->wanted;
     list_push_back(&nd->fetcher.fetches, &f->link);
     ask_next(f);
 }
 
 void data__fetch(struct node_data *nd, struct repair_fetch *repair)
 {
-    data__fetch_column(nd, repair, &(struct band_members){0}, FETCH_ALL);
+    data__fetch_column(nd, repair, &(struct fetch_sources){.scope = FETCH_ALL});
 }
 
 /* ---- replies ---- */
@@ -189,6 +191,8 @@ static void refused(struct fetch *f, int err, struct slice details)
     if (err == QE_CORRUPT && !repair->split && repair->request.range.n > HALVES_MIN)
         repair->split = repair->request.range.n / 2;
     if (unreadable && from_leader) note_members(f, details);
+    if ((err == -ENODATA || err == -ENXIO) && f->stock && details.n == sizeof(uint32_t))
+        data__stock_note(f->stock, f->at_peer, load_u32(details.p));
     if ((unreadable || err == QE_GONE || err == -ENXIO) && f->ndenied < DATA_PEERS)
         f->denied[f->ndenied++] = f->at_peer;
     f->moved |= err == -ESTALE;

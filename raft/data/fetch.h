@@ -12,11 +12,14 @@
  *     QE_CORRUPT  The same, but a part may be readable. Releases up to 0.4.0 send it.
  *     -ENXIO      The member does not hold the band.
  *     -ESTALE     The member knows a later settled generation.
- *     -EAGAIN     The member cannot tell yet. */
+ *     -EAGAIN     The member cannot tell yet.
+ *
+ * From 0.12.0, -ENODATA and -ENXIO for a striped range have the member's u32 columns of it (stock.h) as their only
+ * details, if the request has a generation. */
 #ifndef QFS_RAFT_DATA_FETCH_H
 #define QFS_RAFT_DATA_FETCH_H
 
-#include "raft/data/data.h"
+#include "raft/data/stock.h"
 
 #define FETCH_PROBE 1u
 #define FETCH_SMALL 2u /* in its place: log_read.small. Releases 0.8.0 to 0.10.0 ignore it. */
@@ -29,12 +32,23 @@ enum fetch_scope {
     FETCH_HEARD_OR_OWNERS,
 };
 
+struct fetch_sources {
+    enum fetch_scope scope;
+    struct band_members owners;
+    /* Unless it is NULL, the fetch adds to it. A peer that lacks one of the `wanted` columns has then denied the range.
+     */
+    struct data_stock *stock;
+    uint32_t wanted;
+};
+
 struct fetch {
     struct list link;
     struct node_data *data;
     struct repair_fetch *repair;
     enum fetch_scope scope;
     struct band_members owners;
+    struct data_stock *stock;
+    uint32_t wanted;
     uint64_t id, at_peer, deadline;
     uint64_t received; /* conn.moved when the deadline was set */
     uint32_t tried;    /* one bit for each slot of a peer */
@@ -57,7 +71,6 @@ void data__fetch_init(struct node_data *nd);
 void data__fetch_free(struct node_data *nd);
 void data__fetch(struct node_data *nd, struct repair_fetch *repair);
 /* The same for a column. The denials of its owners suffice. */
-void data__fetch_column(struct node_data *nd, struct repair_fetch *repair, const struct band_members *owners,
-                        enum fetch_scope scope);
+void data__fetch_column(struct node_data *nd, struct repair_fetch *repair, const struct fetch_sources *sources);
 
 #endif

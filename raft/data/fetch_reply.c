@@ -113,6 +113,21 @@ static int why_absent(const struct reply *a)
     return band_wanted_by(&b, a->data->cfg->id) ? QE_CORRUPT : -ENXIO;
 }
 
+/* The list stands for further denials, so it must not come from a later generation, which may have dropped columns. */
+static void add_stock(struct reply *a, struct slice *details)
+{
+    const struct node_data *nd = a->data;
+    struct stripe stripe;
+    struct band b;
+    uint32_t columns = 0;
+    if (!a->settled || a->read.staged || !data__band_at(nd, a->read.index, &b)) return;
+    if (!b.striped || b.settled_generation > a->settled) return;
+    if (!data__stripe_at(nd, a->read.index, a->read.off, &stripe.range) || stripe.range.n < STRIPE_BYTES_MIN) return;
+    for (stripe.k = BAND_K_MIN; stripe.k <= BAND_K_MAX; stripe.k++) columns |= data__stock_here(nd, stripe);
+    store_u32(a->details, columns);
+    *details = slice_of(a->details, sizeof columns);
+}
+
 static void reply_read(struct log_read *r, int err)
 {
     struct reply *a = r->arg;
@@ -129,6 +144,7 @@ static void reply_read(struct log_read *r, int err)
         err = -EAGAIN; /* The data may come back with its disk. */
     if (err == QE_CORRUPT) add_members(a, &bytes);
     if (err == QE_CORRUPT && peer.level > LEVEL_0_3) err = -ENODATA;
+    if (err == -ENODATA || err == -ENXIO) add_stock(a, &bytes);
     if (peer.in == a->conn) reply(a->conn, a->id, err, bytes);
     free(a);
 }

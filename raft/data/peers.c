@@ -28,3 +28,11 @@ uint32_t data__members(const struct node_data *nd, uint64_t ids[RAFT_PEERS_MAX])
         if (!ms->joint || ms->next[i] != RAFT_NO_SEAT) ids[count++] = ms->m[i].id;
     return count;
 }
+
+struct band_members data__member_set(const struct node_data *nd)
+{
+    struct band_members members = {0};
+    uint64_t ids[RAFT_PEERS_MAX];
+    for (uint32_t i = data__members(nd, ids); i-- > 0;) band_add(&members, ids[i]);
+    return members;
+}

@@ -1,8 +1,12 @@
 /* rebuild.c - fetches a part of a data column, or rebuilds it from the same rows of K other columns; see coding.h.
  *
  * The sources are tried from the fastest to the slowest, so a silent member costs no time while the others suffice. If
- * the keepers' code fails, the columns of the band's next and former codes are tried, which the checksums make safe.
+ * the keepers' code fails, the columns of the band's next and earlier codes are tried, which the checksums make safe.
  * The part is lost when its own column has been denied, and so many others that fewer than K remain.
+ *
+ * Each denial says which columns the peer has (stock.h), so a loss costs about one request for each peer, as with
+ * copies. If the band has fewer than K whole columns, a *survey* gathers those denials before any other column is
+ * fetched. Simultaneous rebuilds of one range share it.
  *
  * A read of most of a range first tries any K columns that are at hand. It thus fetches none twice, and uses this
  * node's parity in place of a remote column. If they do not suffice, the read is split into its columns. */
@@ -11,9 +15,8 @@
 #include "raft/data/data_priv.h"
 
 /* The ways to get a column, in the order in which they are tried. */
-enum way { WAY_LOCAL_PROMPT, WAY_PROMPT, WAY_HEARD, WAY_LOCAL, WAY_ANY, WAYS };
+enum way { WAY_LOCAL_PROMPT, WAY_PROMPT, WAY_SURVEY, WAY_HEARD, WAY_LOCAL, WAY_ANY, WAYS };
 
-enum { CODES = 3 };                    /* the keepers', the holders' and the former one */
 enum { ALL_COLUMNS = RAFT_PEERS_MAX }; /* in place of a column; its source is never tried */
 
 struct source {
@@ -33,8 +36,12 @@ struct rebuild {
     struct node_data *data;
     struct repair_fetch *repair;
     struct band band;
-    uint8_t codes[CODES];
-    unsigned tried_codes;
+    unsigned tried_codes; /* a bit for each K */
+    struct data_stock stock;
+    uint32_t part_columns; /* those of the tried codes in which the part lies */
+    bool is_doubtful;      /* The band has fewer than K whole columns. */
+    bool is_surveying, has_waited;
+    const struct rebuild *surveyor; /* for whose survey it waits */
     bool may_return; /* The silent members could still supply the part. */
     bool is_advancing;
 
@@ -83,10 +90,40 @@ static void source_read(struct log_read *read, int err)
     advance(s->rebuild);
 }
 
+static struct rebuild *find_surveyor(const struct rebuild *r)
+{
+    list_for_each(l, &r->data->coding->rebuilds)
+    {
+        struct rebuild *other = container_of(l, struct rebuild, link);
+        if (other->is_surveying && other->band.settled_generation == r->band.settled_generation &&
+            other->stripe.range.index == r->stripe.range.index && other->stripe.range.off == r->stripe.range.off)
+            return other;
+    }
+    return NULL;
+}
+
+/* Each waiting rebuild then asks the peers that have not denied its own column. */
+static void end_survey(struct rebuild *r)
+{
+    r->is_surveying = false;
+    list_for_each_safe(l, next, &r->data->coding->rebuilds)
+    {
+        struct rebuild *other = container_of(l, struct rebuild, link);
+        if (other->surveyor != r) continue;
+        for (uint32_t i = 0; i < r->stock.n; i++)
+            data__stock_note(&other->stock, r->stock.peers[i].id, r->stock.peers[i].columns);
+        other->surveyor = NULL;
+        other->has_waited = true;
+        target_of(other)->is_pending = false;
+        advance(other);
+    }
+}
+
 static void source_fetched(struct repair_fetch *fetch, int err, struct slice bytes)
 {
     struct source *s = container_of(fetch, struct source, fetch);
     struct rebuild *r = s->rebuild;
+    if (r->is_surveying) end_survey(r);
     s->is_pending = false;
     s->is_complete = !err;
     s->may_return = err == -ENOTCONN;
@@ -115,18 +152,33 @@ static bool is_worth_trying(struct source *s)
     struct rebuild *r = s->rebuild;
     if (r->column == ALL_COLUMNS && s->way > WAY_PROMPT) return false;
     if (s->way == WAY_PROMPT) return some_owner(s, data__peer_is_prompt);
+    if (s->way == WAY_SURVEY) return r->is_doubtful && s == target_of(r) && r->stripe.k;
     if (s->way == WAY_HEARD) return some_owner(s, data__peer_is_heard);
     if (s->way == WAY_ANY) return true;
     if (s == target_of(r) && (s->way == WAY_LOCAL_PROMPT || r->repair->request.corrupt)) return false;
     return log_has(r->data->log, s->range.index, s->range.off, s->range.n);
 }
 
+static struct fetch_sources sources_of(struct source *s, enum way way)
+{
+    struct rebuild *r = s->rebuild;
+    struct fetch_sources sources = {.owners = s->owners, .stock = &r->stock, .wanted = r->part_columns};
+    if (s != target_of(r)) sources.wanted = data__stock_column(r->stripe.k, (unsigned)(s - r->sources));
+    if (way == WAY_SURVEY) sources.owners = data__member_set(r->data);
+    sources.scope = !r->stripe.k        ? FETCH_ALL
+                    : way <= WAY_SURVEY ? FETCH_PROMPT_OWNERS
+                    : way == WAY_HEARD  ? FETCH_HEARD
+                                        : FETCH_HEARD_OR_OWNERS;
+    return sources;
+}
+
 static void start(struct source *s)
 {
-    struct node_data *nd = s->rebuild->data;
-    const struct repair_request *request = &s->rebuild->repair->request;
-    const enum way way = s->way++;
+    struct rebuild *r = s->rebuild;
+    const struct repair_request *request = &r->repair->request;
     s->is_pending = true;
+    if (s->way == WAY_SURVEY && !r->has_waited && (r->surveyor = find_surveyor(r))) return;
+    const enum way way = s->way++;
     if (way == WAY_LOCAL_PROMPT || way == WAY_LOCAL) {
         if (!s->bytes) s->bytes = xmalloc(s->range.n);
         s->read = (struct log_read){.index = s->range.index,
@@ -136,32 +188,62 @@ static void start(struct source *s)
                                     .small = request->small,
                                     .done = source_read,
                                     .arg = s};
-        (way == WAY_LOCAL ? log_read : log_read_promptly)(nd->log, &s->read);
+        (way == WAY_LOCAL ? log_read : log_read_promptly)(r->data->log, &s->read);
         return;
     }
+    const struct fetch_sources sources = sources_of(s, way);
     s->fetch = (struct repair_fetch){.request = *request, .done = source_fetched};
     s->fetch.request.range = s->range;
-    if (!stripe_is_split(s->rebuild->stripe))
-        data__fetch(nd, &s->fetch);
-    else
-        data__fetch_column(nd, &s->fetch, &s->owners,
-                           way == WAY_PROMPT  ? FETCH_PROMPT_OWNERS
-                           : way == WAY_HEARD ? FETCH_HEARD
-                                              : FETCH_HEARD_OR_OWNERS);
+    r->is_surveying = way == WAY_SURVEY;
+    data__fetch_column(r->data, &s->fetch, &sources);
+}
+
+/* ---- choosing a source ---- */
+
+/* Returns the columns of a code that this node has, or that a peer which it hears has not denied. */
+static uint32_t within_reach(const struct rebuild *r, unsigned k)
+{
+    const struct node_data *nd = r->data;
+    uint32_t columns = data__stock_here(nd, (struct stripe){r->stripe.range, k});
+    for (uint32_t slot = 0; slot < DATA_PEERS; slot++) {
+        const uint64_t id = nd->host.peer(nd->host.arg, slot).id;
+        if (id && data__peer_is_heard(nd, id)) columns |= data__stock_of(&r->stock, id);
+    }
+    return columns;
+}
+
+/* Returns whether the denials so far leave fewer than K other columns, in whichever rows. */
+static bool is_hopeless(const struct rebuild *r)
+{
+    const struct node_data *nd = r->data;
+    if (!r->stock.n || !r->stripe.k) return false;
+    const struct band_members members = data__member_set(nd);
+    const uint32_t reachable = within_reach(r, r->stripe.k);
+    unsigned possible = 0;
+    for (unsigned j = 0; j < RAFT_PEERS_MAX; j++) {
+        const struct source *s = &r->sources[j];
+        uint32_t columns = s->is_complete ? UINT32_MAX : reachable;
+        for (const uint64_t *id = s->owners.ids; id < s->owners.ids + s->owners.n; id++)
+            if (*id == nd->cfg->id ? log_may_regain_data(nd->log) : band_has(&members, *id))
+                columns |= data__stock_of(&r->stock, *id);
+        possible += j != r->column && columns & data__stock_column(r->stripe.k, j);
+    }
+    return possible < r->stripe.k;
 }
 
 /* One fetch of the part itself is cheaper than a rebuild, even if a source of that is local. */
 static unsigned rank_of(struct source *s)
 {
     if (s != target_of(s->rebuild)) return 2 * s->way + 1;
-    return s->way == WAY_PROMPT ? 0 : 2 * s->way;
+    return s->way == WAY_PROMPT || s->way == WAY_SURVEY ? 0 : 2 * s->way;
 }
 
 static struct source *next_source(struct rebuild *r)
 {
+    const bool only_target = is_hopeless(r);
     struct source *best = NULL;
     for (struct source *s = r->sources; s < r->sources + RAFT_PEERS_MAX && !(best && rank_of(best) == 0); s++) {
-        if (s->is_pending || s->is_complete) continue;
+        if (s->is_pending || s->is_complete || (only_target && s != target_of(r))) continue;
         while (s->way < WAYS && !is_worth_trying(s)) s->way++;
         if (s->way < WAYS && (!best || rank_of(s) < rank_of(best))) best = s;
     }
@@ -179,15 +261,17 @@ static void add_owners(struct rebuild *r, const struct band_members *set, const 
 static bool wants_all_columns(const struct rebuild *r)
 {
     const struct node_range part = r->repair->request.range, whole = r->stripe.range;
-    if (!r->repair->request.forwards || r->tried_codes > 1 || part.off + part.n > whole.off + whole.n) return false;
+    if (!r->repair->request.forwards || r->is_doubtful || r->stripe.k != r->band.kept_code.k) return false;
+    if (part.off + part.n > whole.off + whole.n) return false;
     return part.n >= whole.n - stripe_column(r->stripe, 0).n / 2;
 }
 
 /* Returns false if the request has to be split first. With copies, the part itself is the only source. */
-static bool begin_code(struct rebuild *r)
+static bool begin_code(struct rebuild *r, unsigned k)
 {
     const struct node_range part = r->repair->request.range;
-    r->stripe.k = r->codes[r->tried_codes++];
+    r->stripe.k = k;
+    r->tried_codes |= 1u << k;
     r->needed = (unsigned)max_u64(r->stripe.k, 1);
     r->column = r->stripe.k ? stripe_column_at(r->stripe, part.off) : 0;
     r->is_uneven = false;
@@ -208,6 +292,7 @@ static bool begin_code(struct rebuild *r)
         if (s->is_complete) s->bytes = xmalloc(1);
     }
     if (!r->stripe.k) return true;
+    if (r->column != ALL_COLUMNS) r->part_columns |= data__stock_column(k, r->column);
     add_owners(r, &r->band.keepers, &r->band.kept_code);
     add_owners(r, &r->band.holders, &r->band.code);
     return true;
@@ -251,7 +336,7 @@ static bool is_partly_here(const struct source *s)
 static uint32_t split_of(struct rebuild *r)
 {
     const struct stripe_rows second = {(r->rows.first + r->rows.end) / 2, r->rows.end};
-    if (second.first == r->rows.first) return target_of(r)->fetch.split;
+    if (second.first == r->rows.first || is_hopeless(r)) return target_of(r)->fetch.split;
     for (unsigned j = 0; j < RAFT_PEERS_MAX; j++) r->is_uneven |= is_partly_here(&r->sources[j]);
     return r->is_uneven ? stripe_cells(r->stripe, r->column, second).off - r->repair->request.range.off : 0;
 }
@@ -269,14 +354,26 @@ static void note_silent(struct rebuild *r)
     r->may_return |= target_of(r)->may_return || possible >= r->needed;
 }
 
+/* A band with lost data may have changed its code several times, and the row records only the last. Members of 0.11.0
+ * do not name their columns, so they are not searched for any earlier ones. */
+static bool may_have_parity(const struct rebuild *r, unsigned k)
+{
+    uint32_t columns = data__stock_here(r->data, (struct stripe){r->stripe.range, k});
+    for (uint32_t i = 0; i < r->stock.n; i++) columns |= r->stock.peers[i].columns;
+    if (k == r->band.former_k) columns |= within_reach(r, k);
+    return columns & data__stock_columns_from(k, k);
+}
+
 /* Returns false if no other code is left, or if the request is to be split. */
 static bool next_code(struct rebuild *r)
 {
     if (r->column == ALL_COLUMNS) return false;
     note_silent(r);
     if (r->repair->obsolete || (r->repair->split = split_of(r))) return false;
-    while (r->tried_codes < CODES && memchr(r->codes, r->codes[r->tried_codes], r->tried_codes)) r->tried_codes++;
-    return r->tried_codes < CODES && begin_code(r);
+    if (!(r->tried_codes >> r->band.code.k & 1)) return begin_code(r, r->band.code.k);
+    for (unsigned k = BAND_K_MIN; k <= BAND_K_MAX; k++)
+        if (!(r->tried_codes >> k & 1) && may_have_parity(r, k)) return begin_code(r, k);
+    return false;
 }
 
 /* ---- the request ---- */
@@ -316,6 +413,13 @@ static void advance(struct rebuild *r)
     r->is_advancing = false;
 }
 
+static bool has_k_whole_columns(const struct node_data *nd, const struct band *b)
+{
+    struct band_members members = data__member_set(nd);
+    for (uint32_t i = 0; i < b->excused.n; i++) band_remove(&members, b->excused.ids[i]);
+    return band_copies_among(b, &members) > 0;
+}
+
 void data__rebuild(void *nd, struct repair_fetch *repair)
 {
     struct node_range range = repair->request.range;
@@ -326,14 +430,11 @@ void data__rebuild(void *nd, struct repair_fetch *repair)
         return;
     }
     struct rebuild *r = xmalloc(sizeof *r);
-    *r = (struct rebuild){.data = nd,
-                          .repair = repair,
-                          .band = b,
-                          .stripe.range = range,
-                          .codes = {b.kept_code.k, b.code.k, b.former_k ? b.former_k : b.code.k}};
+    *r = (struct rebuild){
+        .data = nd, .repair = repair, .band = b, .stripe.range = range, .is_doubtful = !has_k_whole_columns(nd, &b)};
     list_push_back(&r->data->coding->rebuilds, &r->link);
     repair->request.hurries = b.kept_code.k;
-    if (begin_code(r))
+    if (begin_code(r, b.kept_code.k))
         advance(r);
     else
         fail(r);

@@ -100,17 +100,3 @@ bool data__stripe_at(const struct node_data *nd, uint64_t index, uint32_t off, s
     *out = search.found;
     return out->n;
 }
-
-unsigned data__stored_columns(const struct node_data *nd, struct stripe stripe)
-{
-    const struct log_read entry = {.index = stripe.range.index};
-    unsigned columns = 0;
-    for (unsigned j = 0; j < RAFT_PEERS_MAX; j++) {
-        const struct node_range column = stripe_column(stripe, j);
-        bool here = false;
-        for (uint32_t at = 0; at < column.n && !here;)
-            at += log_run(nd->log, &entry, column.off + at, column.n - at, &here);
-        columns |= (unsigned)here << j;
-    }
-    return columns;
-}

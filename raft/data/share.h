@@ -24,7 +24,5 @@ uint32_t data__share_list(const struct node_data *nd, struct log_position *at, u
 bool data__share_excludes(const struct node_data *nd, struct node_range range);
 /* Finds the live or lingering range to which this byte of a striped band belongs. */
 bool data__stripe_at(const struct node_data *nd, uint64_t index, uint32_t off, struct node_range *out);
-/* Returns a bit for each column of a split stripe of which this node stores some bytes, intact or not. */
-unsigned data__stored_columns(const struct node_data *nd, struct stripe stripe);
 
 #endif

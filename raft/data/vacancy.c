@@ -6,14 +6,6 @@
 #define STEP_ITEMS 256u /* bands, entries or ranges */
 #define STEP_BYTES (1u * MIB)
 
-static struct band_members members_of(const struct node_data *nd)
-{
-    struct band_members members = {0};
-    uint64_t ids[RAFT_PEERS_MAX];
-    for (uint32_t i = data__members(nd, ids); i-- > 0;) band_add(&members, ids[i]);
-    return members;
-}
-
 /* ---- scrubbing ---- */
 
 struct vacancy {
@@ -38,7 +30,7 @@ static uint64_t scrubber_of(const struct node_data *nd, const struct band *b, co
 /* Returns false unless this node has to scrub something in the band. */
 static bool begin_band(struct vacancy *v, const struct node_data *nd, const struct band *b)
 {
-    const struct band_members members = members_of(nd);
+    const struct band_members members = data__member_set(nd);
     v->k = b->kept_code.k;
     v->kept = 0;
     for (uint32_t i = 0; i < b->keepers.n; i++)
@@ -88,7 +80,7 @@ uint64_t data__vacant_ranges(const struct node_data *nd, uint64_t first, uint64_
 
 bool data__is_stranded(const struct node_data *nd, const struct band *b)
 {
-    const struct band_members members = members_of(nd);
+    const struct band_members members = data__member_set(nd);
     return b->kept_code.k && !band_copies_among(b, &members);
 }
 
@@ -105,7 +97,8 @@ static void search_range(void *search, uint32_t off, uint32_t len)
     struct search *s = search;
     const struct stripe stripe = {{s->index, off, len}, s->k};
     s->ranges++;
-    if (!s->found && stripe_is_split(stripe)) s->found = data__stored_columns(s->data, stripe) & ~(1u << s->own);
+    if (!s->found && stripe_is_split(stripe))
+        s->found = data__stock_here(s->data, stripe) & ~data__stock_column(s->k, s->own);
 }
 
 bool data__finds_other_column(const struct node_data *nd, const struct band *b, uint64_t *searched, uint32_t *budget)

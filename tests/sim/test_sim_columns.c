@@ -78,15 +78,21 @@ static void damage(unsigned id, struct node_range r, uint32_t at)
 
 static void stored(struct log_store *store, int err) { *(int *)store->arg = err; }
 
-/* Stores wrong bytes whose pages have valid checksums. */
-static void plant(unsigned id, struct node_range r)
+static void store_bytes(unsigned id, struct node_range r, const uint8_t *bytes)
 {
     int err = PENDING;
     struct log_store store = {.index = r.index, .off = r.off, .data = blob_new(r.n), .done = stored, .arg = &err};
-    memset(store.data->p, 0x5a, r.n);
+    memcpy(store.data->p, bytes, r.n);
     log_store(log_of(id), &store);
     AWAIT(err == 0);
     blob_unref(store.data);
+}
+
+/* Stores wrong bytes whose pages have valid checksums. */
+static void plant(unsigned id, struct node_range r)
+{
+    static uint8_t wrong[VALUE_BYTES];
+    store_bytes(id, r, memset(wrong, 0x5a, r.n));
 }
 
 static void scrub(unsigned id)
@@ -207,6 +213,24 @@ static void reads_wait_for_a_second_column(uint64_t seed)
     restart(5);
     end_request(&r, 0);
     restart(3);
+    finish();
+}
+
+/* The members that run deny the first column and name what they have, which is too little. */
+static void reads_wait_for_a_silent_column_after_a_denial(uint64_t seed)
+{
+    struct request r;
+    start(seed, "reads wait for a silent column after a denial", 5);
+    code_and_settle(new_band('v', "45"), 2, "345");
+    stop(5);
+    scene_wipe(cluster, 2);
+    sim_sleep(cluster, 5000);
+    send_request(&r, get("v0"));
+    sim_sleep(cluster, 30000);
+    assert_int_equal(r.status, PENDING);
+    assert_false(node_next_lost(server(1)->node, &(struct node_range){0}, UINT64_MAX));
+    restart(5);
+    end_request(&r, 0);
     finish();
 }
 
@@ -373,6 +397,52 @@ static void a_bad_page_without_redundancy_costs_its_rows(uint64_t seed)
     finish();
 }
 
+static uint64_t fetch_requests(void)
+{
+    struct sim_net_stats stats;
+    sim_net_stats(cluster->net, &stats);
+    return stats.frames_by_type[RAFT_FRAME_FETCH];
+}
+
+struct loss_cost {
+    uint64_t repair, reads; /* in requests */
+};
+
+/* The victims have all copies of a band, or one more of its columns than it has parity. */
+static struct loss_cost cost_of_loss(uint64_t seed, unsigned servers, unsigned k, const char *holders,
+                                     const char *victims)
+{
+    start(seed, "finding a loss costs at most twice the requests of copies", servers);
+    const uint64_t band = new_band('v', k ? "1" : victims);
+    if (k) code_and_settle(band, k, holders);
+    cluster->opt.loses_bands = true;
+    const uint64_t before = fetch_requests();
+    for (const char *id = victims; *id; id++) scene_wipe(cluster, (unsigned)(*id - '1'));
+    AWAIT(row(band).excused.n == strlen(victims));
+    sim_sleep(cluster, 20000); /* The holders try again a few times. */
+    struct loss_cost cost = {.repair = fetch_requests() - before};
+    for (char key[] = "v0"; key[1] <= '9'; key[1]++) expect(get(key), -EIO);
+    cost.reads = fetch_requests() - before - cost.repair;
+    sim_cluster_free(cluster);
+    return cost;
+}
+
+static void finding_a_loss_costs_at_most_twice_the_requests_of_copies(uint64_t seed)
+{
+    static const struct {
+        unsigned servers, k;
+        const char *holders, *victims;
+    } losses[] = {{5, 2, "234", "23"},    {5, 2, "234", "34"},    {5, 4, "12345", "23"},
+                  {7, 3, "23456", "234"}, {7, 3, "23456", "345"}, {7, 3, "23456", "456"}};
+    for (size_t i = 0; i < sizeof losses / sizeof *losses; i++) {
+        const struct loss_cost copies = cost_of_loss(seed, losses[i].servers, 0, NULL, losses[i].victims);
+        const struct loss_cost coded =
+            cost_of_loss(seed, losses[i].servers, losses[i].k, losses[i].holders, losses[i].victims);
+        assert_in_range(coded.repair, 1, 2 * copies.repair);
+        assert_in_range(coded.reads, 1, 2 * copies.reads);
+    }
+}
+
 static void wrong_parity_gives_no_wrong_byte(uint64_t seed)
 {
     start_coded(seed, "wrong parity gives no wrong byte");
@@ -493,6 +563,30 @@ static void former_columns_still_serve_reads(uint64_t seed)
     sim_cluster_free(cluster);
 }
 
+/* The same rows of two data columns are lost. After two changes of code, one of those columns returns. */
+static void parity_of_an_earlier_code_completes_a_returned_column(uint64_t seed)
+{
+    start(seed, "parity of an earlier code completes a returned column", 5);
+    const uint64_t band = new_band('v', "5");
+    code_and_settle(band, 3, "2345");
+    const struct node_range second = column_of("v3", 3, 1);
+    cluster->opt.loses_bands = true;
+    damage(2, column_of("v3", 3, 0), 15000);
+    damage(3, second, 15000);
+    code(band, 2, "234");
+    AWAIT(is_settled(band));
+    reassign(band, "23");
+    AWAIT(is_settled(band));
+    sim_sleep(cluster, 10000);
+    assert_true(row(band).excused.n && row(band).former_k == 2 && disk_has(5, "v3", 3, 3));
+    expect(get("v3"), -EIO);
+    store_bytes(4, second, value + (second.off - range_of("v3").off));
+    expect(get("v3"), 0);
+    AWAIT(!row(band).excused.n && !has(5, column_of("v3", 3, 3)));
+    read_without(2, 2);
+    sim_cluster_free(cluster);
+}
+
 /* The checkpoint of server 3 has a settled code, in which it holds only one column. */
 static void restart_keeps_a_confirmed_share(uint64_t seed)
 {
@@ -545,6 +639,7 @@ static void test_random_codes(void **state)
     X(a_read_fetches_two_of_three_columns)                                                                             \
     X(code_changes_directly)                                                                                           \
     X(reads_wait_for_a_second_column)                                                                                  \
+    X(reads_wait_for_a_silent_column_after_a_denial)                                                                   \
     X(frozen_holder_costs_one_timeout)                                                                                 \
     X(parity_of_entries_in_the_log_is_durable)                                                                         \
     X(deleting_frees_the_columns)                                                                                      \
@@ -554,6 +649,7 @@ static void test_random_codes(void **state)
     X(emptied_holders_get_their_columns_back)                                                                          \
     X(damage_in_different_rows_loses_nothing)                                                                          \
     X(a_bad_page_without_redundancy_costs_its_rows)                                                                    \
+    X(finding_a_loss_costs_at_most_twice_the_requests_of_copies)                                                       \
     X(wrong_parity_gives_no_wrong_byte)                                                                                \
     X(unconfirmed_parity_is_computed_again)                                                                            \
     X(compaction_does_not_restore_replaced_parity)                                                                     \
@@ -561,6 +657,7 @@ static void test_random_codes(void **state)
     X(unsettled_code_keeps_the_copies)                                                                                 \
     X(keeper_retracts_only_its_old_share)                                                                              \
     X(former_columns_still_serve_reads)                                                                                \
+    X(parity_of_an_earlier_code_completes_a_returned_column)                                                           \
     X(restart_keeps_a_confirmed_share)
 
 #define DEFINE(name)                                                                                                   \
