@@ -10,7 +10,9 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations: &problem
-          summary: "{{ $labels.subject }}: {{ $labels.code }}. Run quorumfs status for the details and the remedy."
+          summary: >-
+            {{ $labels.subject }}{{ with printf "quorumfs_host_info{job=%q,node=%q}" $labels.job $labels.node | query }}
+            on {{ . | first | label "host" }}{{ end }}: {{ $labels.code }}. Run quorumfs status for the details and the remedy.
       - alert: QuorumfsCommitsStalled
         expr: max by (job, node, code, subject) (quorumfs_problem{code="commits-stalled"})
         for: 1m

@@ -3,6 +3,7 @@
 #include <jansson.h>
 #include <stdlib.h>
 
+#include "admin/client/member_name.h"
 #include "admin/client/reports/copies.h"
 #include "admin/monitor/disks.h"
 #include "admin/monitor/health.h"
@@ -284,8 +285,24 @@ void report_metrics(FILE *to, const struct cluster_facts *f)
     }
 }
 
+/* The hosts are a metric of their own, because further labels would change the series of the problems. */
+static void write_hosts(FILE *to, const struct cluster_facts *f)
+{
+    fputs("# HELP quorumfs_host_info 1 for each member whose host has a name of its own, also while it is down.\n"
+          "# TYPE quorumfs_host_info gauge\n",
+          to);
+    for (unsigned i = 0; f && i < f->n; i++) {
+        const struct member_words host = member_host(f, f->nodes[i].member.id);
+        if (!f->nodes[i].is_member || !host.text[0]) continue;
+        fprintf(to, "quorumfs_host_info{node=\"%" PRIu64 "\",host=\"", f->nodes[i].member.id);
+        put_label(to, host.text);
+        fputs("\"} 1\n", to);
+    }
+}
+
 void report_problem_metric(FILE *to, const struct problems *list)
 {
+    write_hosts(to, list->facts);
     fputs("# HELP quorumfs_problem 1 for each problem or warning that quorumfs status reports.\n"
           "# TYPE quorumfs_problem gauge\n",
           to);

@@ -9,7 +9,7 @@
 
 /* Writes the Prometheus text format, version 0.0.4. */
 void report_metrics(FILE *to, const struct cluster_facts *f);
-/* Appends the metric quorumfs_problem. */
+/* Appends the metrics quorumfs_problem and quorumfs_host_info. */
 void report_problem_metric(FILE *to, const struct problems *list);
 /* Writes the JSON document that the status page shows. `sampled_ms` is the monotonic time of the survey. */
 void report_overview(FILE *to, const struct cluster_facts *f, const struct problems *problems, uint64_t sampled_ms);

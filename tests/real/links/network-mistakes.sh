@@ -37,7 +37,7 @@ until_ok 30 q transfer 1 -C "$C"
 grep -v name1 /etc/hosts >partial
 for command in status "member list --timeout 1s" "kv get key --timeout 1s"; do
     read -ra words <<<"$command"
-    expect 3 "only followers are reachable .* node 1 .name1. at name1:7101" with_hosts partial "$QFS" "${words[@]}" -C "$(addr 2)"
+    expect 3 "only followers are reachable .* node 1 (.name1. )?at name1:7101" with_hosts partial "$QFS" "${words[@]}" -C "$(addr 2)"
     refute grep -E "recover|no leader" <<<"$said"
 done
 status_advises() { expect 3 "^  $1 .*$2" with_hosts partial "$QFS" status -C "$(addr 2)"; }

@@ -62,6 +62,7 @@ resolved zone-at-risk
 halt m3
 expect 1 "^degraded: node 3 .cellar. does not answer" q status --check -C "$C"
 advises node-down "node 3 .cellar.*Start the node on cellar, with"
+until_ok 30 has_metric $page 'host_info.node="3",host="cellar". 1'
 page_shows $page '#problems' 'node 3 \(cellar\) does not answer, since 20\d\d-\d\d-\d\d \d\d:\d\d UTC$' \
     '#outlook' 'All files are still readable. Writes continue.\s+The repair will not start by itself'
 

@@ -18,3 +18,14 @@ tests:
     promql_expr_test:
       - {expr: ALERTS, eval_time: 30m, exp_samples: []}
       - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 60m, exp_samples: [{labels: '{}', value: 8}]}
+  - interval: 1m
+    input_series:
+      - {series: 'quorumfs_problem{job="quorumfs", node="3", code="node-down", subject="node 3"}', values: 1+0x30}
+      - {series: 'quorumfs_host_info{job="quorumfs", node="2", host="attic"}', values: 1+0x30}
+      - {series: 'quorumfs_host_info{job="quorumfs", node="3", host="cellar"}', values: 1+0x30}
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: QuorumfsNodeDown
+        exp_alerts:
+          - exp_labels: {job: quorumfs, node: "3", code: node-down, subject: node 3, severity: warning}
+            exp_annotations: {summary: "node 3 on cellar: node-down. Run quorumfs status for the details and the remedy."}

@@ -59,7 +59,7 @@ expect 0 "cannot use the disk" cat last
 say "the members of node.conf are used without -C, and a check that cannot run is reported"
 printf '%s\n' "NOTIFY='cat >last'" "CLUSTER=1=$(addr 1)" "IDENTITY=$WORK/m1/tls/node.pem" >node.conf
 q notify --config node.conf --state other
-expect 0 "node 2 (host2) does not answer" cat last
+expect 0 "node 2 .host2. does not answer" cat last
 echo "IDENTITY=$WORK/absent" >>node.conf
 q notify --config node.conf --state other
 expect 0 "cannot check the cluster" cat last
