@@ -347,6 +347,9 @@ enum kv_admin_what {
     KV_ADMIN_REMOVE_FORCED = 7,                 /* even if the member has last copies (kv/proto/copies.h); since 0.4.0 */
     KV_ADMIN_LOST_RANGES = 8,                   /* any node since 0.5.0: some of node_scrub_status.lost from number id on,
                                                  * as lines of index, offset and length */
+    KV_ADMIN_TRIAL = 9,                         /* any node since 0.12.0: a page of raft/trial.h without member id, from
+                                                 * the index and offset in member_addr. The text is a line with the next
+                                                 * index and offset, and then lines as above. */
 };
 #define KV_ADMIN_WAIT_MAX_MS (3600u * 1000)
 struct kv_admin_call {

@@ -44,6 +44,7 @@ raft_sources = files(
   'data/stock.c',
   'data/stripe.c',
   'data/surplus.c',
+  'data/trial.c',
   'data/vacancy.c',
   'links/backlog.c',
   'links/channel.c',

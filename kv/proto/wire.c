@@ -234,8 +234,8 @@ int kv__admin_decode(struct slice in, struct kv__admin_ask *a)
     a->id = get_u64(&r);
     a->wait_ms = get_u32(&r);
     if (!get_addr(&r, a->addr) || !reader_done(&r)) return QE_FRAME;
-    if (what < KV_ADMIN_ADD || what > KV_ADMIN_LOST_RANGES) return QE_FRAME;
-    if (a->id == 0 && (what < KV_ADMIN_TRANSFER || what == KV_ADMIN_REMOVE_FORCED)) return QE_FRAME;
+    if (what < KV_ADMIN_ADD || what > KV_ADMIN_TRIAL) return QE_FRAME;
+    if (a->id == 0 && (what < KV_ADMIN_TRANSFER || what == KV_ADMIN_REMOVE_FORCED || what == KV_ADMIN_TRIAL)) return QE_FRAME;
     if (what == KV_ADMIN_MOVE && (!a->id || !a->addr[0])) return QE_FRAME;
     return what != KV_ADMIN_ADD || a->addr[0] ? 0 : QE_FRAME;
 }

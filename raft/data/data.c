@@ -1,6 +1,7 @@
 /* data.c - creates the parts of raft/data, and combines their figures. */
 #include "raft/data/audit.h"
 #include "raft/data/data_priv.h"
+#include "raft/data/trial.h"
 
 /* A request that names a leader concerns that leader's state, in which the band may differ. */
 static void start_fetch(void *nd, struct repair_fetch *fetch)
@@ -57,6 +58,7 @@ struct node_data *data_new(const struct data_config *config)
     nd->reading = xcalloc(1, sizeof *nd->reading);
     nd->reading->audits = data__audits_new(nd);
     nd->reading->receipts = data__receipts_new();
+    nd->reading->trial = data__trial_new(nd);
     damage_set_init(&nd->damage.set);
     data__fetch_init(nd);
     data__payload_init(nd);
@@ -79,6 +81,7 @@ void data_free(struct node_data *nd)
     data__fetch_free(nd);
     coding_free(nd->coding);
     repair_free(nd->queue);
+    data__trial_free(nd->reading->trial);
     data__payload_free(nd);
     damage_set_free(&nd->damage.set);
     data__refill_free(nd);

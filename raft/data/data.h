@@ -5,6 +5,7 @@
 #define QFS_RAFT_DATA_DATA_H
 
 #include "raft/data/repair.h"
+#include "raft/trial.h"
 
 #define DATA_PEERS        (2 * RAFT_PEERS_MAX)
 #define DATA_COST_AVOIDED (UINT64_C(1) << 41) /* of a source that is asked only after all others */
@@ -102,6 +103,8 @@ void data_reread_until(struct node_data *nd, uint64_t index);
 bool data_has_unread_surplus(const struct node_data *nd);
 void data_linger(struct node_data *nd, struct node_range range);
 uint64_t data_scrub(struct node_data *nd, uint64_t rate);
+void data_trial_begin(struct node_data *nd, uint64_t without, struct trial_position from);
+bool data_trial_page(const struct node_data *nd, struct trial_page *out);
 bool data_next_lost(const struct node_data *nd, struct node_range *at, uint64_t last);
 /* Looks for the lost ranges again within a second, for example because a disk has returned. */
 void data_retry_lost(struct node_data *nd);

@@ -79,7 +79,7 @@ static uint64_t cost_of(const struct fetch *f, struct data_peer peer, const stru
 {
     const struct node_data *nd = f->data;
     const struct repair_request *request = &f->repair->request;
-    if (!is_in_scope(f, peer.id)) return UINT64_MAX;
+    if (!is_in_scope(f, peer.id) || peer.id == request->without) return UINT64_MAX;
     if (request->probes) return peer.id == request->leader && peer.level >= LEVEL_0_8 ? 0 : UINT64_MAX;
     if (peer.id == request->leader) return 0;
     if (!peer.is_member) return 2 * COST_NO_COPY;

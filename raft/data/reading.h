@@ -23,6 +23,7 @@ struct data_reading {
     uint64_t awaited_until;         /* see node_has_unread_surplus() */
     struct data_audits *audits;
     struct data_receipts *receipts;
+    struct data_trial *trial;
 };
 
 struct node_data;

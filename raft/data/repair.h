@@ -24,6 +24,7 @@ struct repair_request {
     enum repair_cause cause;
     struct node_range range;
     uint64_t leader;   /* REPAIR_INSTALL: it is asked first, and says who the members are */
+    uint64_t without;  /* a member that is not asked, or 0 */
     bool spare_leader; /* The leader is asked last. */
     bool forwards;     /* The data is not stored. */
     bool probes;   /* Only `leader` is asked, and only whether the range is deleted. It yields OBSOLETE or WAITING. */

@@ -102,6 +102,13 @@ void node_linger(struct node *n, struct node_range range) { data_linger(n->data,
 
 uint64_t node_scrub(struct node *n, uint64_t rate) { return data_scrub(n->data, rate); }
 
+void node_trial_begin(struct node *n, uint64_t without, struct trial_position from)
+{
+    data_trial_begin(n->data, without, from);
+}
+
+bool node_trial_page(const struct node *n, struct trial_page *out) { return data_trial_page(n->data, out); }
+
 bool node_next_lost(const struct node *n, struct node_range *at, uint64_t last)
 {
     return data_next_lost(n->data, at, last);

@@ -7,6 +7,7 @@
 #include "kv/server/space/lost.h"
 #include "kv/space/place.h"
 #include "kv/server/server.h"
+#include "raft/trial.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -18,6 +19,7 @@
 struct kv__admins {
     struct list waiting;
     struct timer timer;
+    const struct kv__admin *trying; /* The node reads one page of a trial at a time. */
 };
 
 struct kv__admin {
@@ -29,8 +31,9 @@ struct kv__admin {
     bool handing;  /* a transfer is under way */
 };
 
-static void drop(struct kv__admin *a)
+static void drop(struct kv_server *s, struct kv__admin *a)
 {
+    if (s->admins->trying == a) s->admins->trying = NULL;
     list_remove(&a->link);
     kv__conn_end(a->conn, sizeof *a);
     free(a);
@@ -50,7 +53,7 @@ static void answer(struct kv_server *s, struct kv__admin *a, int status, const c
     if (s->leader && !node_member(s->node, s->leader, &m)) m = (struct raft_member){0};
     kv__admin_resp_encode(status, s->leader, m.addr, text, kv__out(a->conn));
     kv__send_out(a->conn, KV_FRAME_ADMIN_RESP);
-    drop(a);
+    drop(s, a);
 }
 
 static void look_at_transfer(struct kv_server *s, struct kv__admin *a)
@@ -96,6 +99,20 @@ static void try_change(struct kv_server *s, struct kv__admin *a, uint64_t now)
     buf_free(&why);
 }
 
+static void put_range(struct buf *text, const struct node_range *r)
+{
+    buf_printf(text, "%llu %u %u\n", (unsigned long long)r->index, r->off, r->n);
+}
+
+static void answer_with_lines(struct kv_server *s, struct kv__admin *a, int status, struct buf *text)
+{
+    put_u8(text, 0);
+    kv__admin_resp_encode(status, 0, "", (const char *)text->p, kv__out(a->conn));
+    kv__send_out(a->conn, KV_FRAME_ADMIN_RESP);
+    buf_free(text);
+    drop(s, a);
+}
+
 static void list_lost_ranges(struct kv_server *s, struct kv__admin *a)
 {
     struct node_status st;
@@ -105,23 +122,47 @@ static void list_lost_ranges(struct kv_server *s, struct kv__admin *a)
     for (uint64_t i = 0; i < a->ask.id + LOST_PAGE_RANGES; i++) {
         const struct node_range *r = kv__lost_invalid_block(s, i, &block) ? &block : &lost;
         if (r == &lost && !node_next_lost(s->node, &lost, UINT64_MAX)) break;
-        if (i >= a->ask.id) buf_printf(&text, "%llu %u %u\n", (unsigned long long)r->index, r->off, r->n);
+        if (i >= a->ask.id) put_range(&text, r);
     }
-    put_u8(&text, 0);
-    kv__admin_resp_encode(st.scrub.running ? QE_BUSY : 0, 0, "", (const char *)text.p, kv__out(a->conn));
-    kv__send_out(a->conn, KV_FRAME_ADMIN_RESP);
-    buf_free(&text);
-    drop(a);
+    answer_with_lines(s, a, st.scrub.running ? QE_BUSY : 0, &text);
+}
+
+static void begin_trial(struct kv_server *s, struct kv__admin *a)
+{
+    char *end;
+    struct trial_position from = {.index = strtoull(a->ask.addr, &end, 10)};
+    from.off = (uint32_t)strtoul(end, &end, 10);
+    if (*end || a->ask.id == s->config.node.id) {
+        answer(s, a, -EINVAL, "a trial needs a position, and cannot do without the node that makes it");
+        return;
+    }
+    s->admins->trying = a;
+    node_trial_begin(s->node, a->ask.id, from);
+}
+
+static void look_at_trial(struct kv_server *s, struct kv__admin *a)
+{
+    struct trial_page page;
+    struct buf text = {0};
+    if (!s->admins->trying) {
+        begin_trial(s, a);
+    } else if (s->admins->trying == a && node_trial_page(s->node, &page)) {
+        buf_printf(&text, "%llu %u\n", (unsigned long long)page.next.index, page.next.off);
+        for (size_t i = 0; i < page.count; i++) put_range(&text, &page.unreadable[i]);
+        answer_with_lines(s, a, 0, &text);
+    }
 }
 
 static void look_at(struct kv_server *s, struct kv__admin *a, uint64_t now)
 {
     if (!a->conn->conn) { /* nobody waits any more */
-        drop(a);
+        drop(s, a);
     } else if (a->ask.what == KV_ADMIN_SCRUB) {
         answer(s, a, 0, "%llu", (unsigned long long)node_scrub(s->node, a->ask.id));
     } else if (a->ask.what == KV_ADMIN_LOST_RANGES) {
         list_lost_ranges(s, a);
+    } else if (a->ask.what == KV_ADMIN_TRIAL) {
+        look_at_trial(s, a);
     } else if (a->ask.what == KV_ADMIN_TRANSFER) {
         look_at_transfer(s, a);
     } else if (a->index && node_change_done(s->node, a->index)) {
@@ -172,6 +213,6 @@ void kv__admin(struct kv__conn *c, const struct kv__admin_ask *ask)
 void kv__admin_free(struct kv_server *s)
 {
     clock_disarm(s->clock, &s->admins->timer);
-    list_for_each_safe(l, next, &s->admins->waiting) drop(container_of(l, struct kv__admin, link));
+    list_for_each_safe(l, next, &s->admins->waiting) drop(s, container_of(l, struct kv__admin, link));
     free(s->admins);
 }
