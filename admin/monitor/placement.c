@@ -20,7 +20,7 @@ static bool is_stuck(const struct kv_copies_status *status)
     return status->stuck && (status->moving_bytes || status->short_bytes);
 }
 
-void placement_print(FILE *to, const struct kv_copies_status *status)
+void placement_print(FILE *to, const struct cluster_facts *f, const struct kv_copies_status *status)
 {
     const struct kv_copies *settings = &status->settings;
     fprintf(to, "copies: %s", copies_setting(settings).text);
@@ -44,7 +44,7 @@ void placement_print(FILE *to, const struct kv_copies_status *status)
         fprintf(to, "  node %" PRIu64 " is %s, with %s left to move\n", m->id, copies_member_state(m),
                 sized(m->held_bytes).text);
     }
-    if (settings->parity.on || status->parity.coded_bytes) placement_print_parity(to, status);
+    if (settings->parity.on || status->parity.coded_bytes) placement_print_parity(to, f, status);
 }
 
 /* The largest unit that expresses the time exactly, in the form that an option takes. */
@@ -75,15 +75,47 @@ static const char *parity_obstacle(const struct kv_parity_status *parity)
     return copies_obstacle(parity->stuck);
 }
 
-void placement_print_parity(FILE *to, const struct kv_copies_status *status)
+/* The coded bytes, by their numbers of data and parity columns. */
+struct codes {
+    uint64_t bytes[BAND_K_MAX + 1][RAFT_PEERS_MAX];
+    bool differ; /* Some data has another K than the members would give it now. */
+};
+
+static struct codes find_codes(const struct cluster_facts *f, unsigned wanted)
 {
+    const struct safety_view view = copies_view(f);
+    struct forecast_input in;
+    struct codes codes = {0};
+    safety_input(&view, &in);
+    census_for_each(part, &in.census)
+    {
+        const unsigned copies = census_copies(&part, part.members);
+        if (!part.k || !copies) continue;
+        codes.bytes[part.k][copies - 1] += part.bytes;
+        codes.differ |= part.k != wanted;
+    }
+    return codes;
+}
+
+static void print_codes(FILE *to, const struct codes *codes)
+{
+    for (unsigned k = BAND_K_MIN; k <= BAND_K_MAX; k++)
+        for (unsigned parities = 0; parities < RAFT_PEERS_MAX; parities++)
+            if (codes->bytes[k][parities])
+                fprintf(to, "  %s has %u data columns and %s\n", sized(codes->bytes[k][parities]).text, k,
+                        counted(parities, "parity column", "parity columns").text);
+}
+
+void placement_print_parity(FILE *to, const struct cluster_facts *f, const struct kv_copies_status *status)
+{
+    const struct codes codes = find_codes(f, status->parity.columns);
     const struct kv_parity *setting = &status->settings.parity;
     const struct kv_parity_status *parity = &status->parity;
     const char *obstacle = parity_obstacle(parity);
     fprintf(to, "parity: %s", setting->on ? "on" : "off");
     if (setting->after_s) fprintf(to, " for data older than %s", exact_time(setting->after_s).text);
     if (parity->columns)
-        fprintf(to, ", with %" PRIu32 " data columns and %s", parity->columns,
+        fprintf(to, ", %s %" PRIu32 " data columns and %s", codes.differ ? "aiming at" : "with", parity->columns,
                 counted(status->effective - 1, "parity column", "parity columns").text);
     else if (setting->on)
         fputs(", but unused, because it gains nothing with these members and copies", to);
@@ -92,6 +124,7 @@ void placement_print_parity(FILE *to, const struct kv_copies_status *status)
     if (parity->columns || parity->coded_bytes)
         fprintf(to, "  coded: %s, which saves %s on the disks\n", sized(parity->coded_bytes).text,
                 sized(parity->saved_bytes).text);
+    if (codes.differ) print_codes(to, &codes);
     if (parity->pending_bytes)
         fprintf(to, "  left to %s: %s%s%s\n", parity->columns ? "code" : "return to copies",
                 sized(parity->pending_bytes).text, obstacle ? ", which waits because " : "", obstacle ? obstacle : "");
@@ -192,6 +225,22 @@ static void add_stuck_repair(struct problems *list, const struct cluster_facts *
     buf_free(&cause);
 }
 
+/* The forecast removes one member, and gives no data to those that are draining. */
+static bool fits_without_absent(const struct cluster_facts *f)
+{
+    const struct safety_view view = copies_view(f);
+    struct forecast_input in;
+    struct forecast_change removal = {0};
+    struct budget *b = &in.census.budget;
+    safety_input(&view, &in);
+    plan_for_each(m, b->eligible & ~b->reachable)
+    {
+        b->members[m].draining = true;
+        removal.leave = b->members[m].id;
+    }
+    return !forecast_of(&in, &removal).excess_bytes;
+}
+
 /* With full copies, the rules about single members already report everything. */
 void placement_problems(struct problems *list, const struct cluster_facts *f, const struct kv_copies_status *status)
 {
@@ -199,7 +248,7 @@ void placement_problems(struct problems *list, const struct cluster_facts *f, co
     enum problem_remedy remedy = remedy_for_copies(f, status->stuck);
     if (!status->placing) return;
     if (remedy == REMEDY_START_OTHERS && status->stuck == KV_STUCK_MEMBERS && status->parity.coded_bytes)
-        remedy = REMEDY_REPLACE_HOLDER;
+        remedy = fits_without_absent(f) ? REMEDY_REPLACE_HOLDER : REMEDY_ONLY_REPLACE_HOLDER;
     if (unreachable)
         PROBLEM_ADD(list, DATA_UNREACHABLE, .amount = sized(unreachable).text, .remedy = remedy_for_loss(f));
     if (status->short_bytes > unreachable)

@@ -7,11 +7,11 @@
 #include "admin/monitor/problem.h"
 
 /* Prints the number of copies, the bytes that have each number, and what is moving. */
-void placement_print(FILE *to, const struct kv_copies_status *status);
+void placement_print(FILE *to, const struct cluster_facts *f, const struct kv_copies_status *status);
 /* Prints the minimum and the delay before a repair. */
 void placement_print_rules(FILE *to, const struct kv_copies *settings);
-/* Prints the setting for parity, its progress and the space that it saves. */
-void placement_print_parity(FILE *to, const struct kv_copies_status *status);
+/* Prints the setting for parity, its progress, the space that it saves, and any other code that data still has. */
+void placement_print_parity(FILE *to, const struct cluster_facts *f, const struct kv_copies_status *status);
 json_t *placement_parity_json(const struct kv_copies_status *status);
 /* Returns a new object, whose fields quorumfs(1) lists. */
 json_t *placement_json(const struct kv_copies_status *status);

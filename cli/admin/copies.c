@@ -141,7 +141,7 @@ static void show(const struct admin *j, const struct kv_copies_status *status)
         put_json(placement_json(status), JSON_INDENT(2) | JSON_PRESERVE_ORDER);
         return;
     }
-    placement_print(stdout, status);
+    placement_print(stdout, &j->f, status);
     placement_print_rules(stdout, &status->settings);
     preview_suggest_copies(stdout, &j->f);
 }

@@ -166,9 +166,18 @@ static int check_fit(const struct cluster_facts *f, const struct forecast_change
 
 static void warn_of_risks(const struct forecast *after)
 {
-    notice("warning: coded data survives the loss of %s. If fewer than %u machines survive, they give back almost no "
-           "old file, so keep a backup or a standby",
-           counted(after->copies - 1, "member", "members").text, after->columns);
+    const unsigned minority = after->voters / 2;
+    struct buf survivors = {0};
+    if (minority < after->columns)
+        buf_printf(&survivors, ", at most %s left, and", counted(minority, "machine is", "machines are").text);
+    else
+        buf_printf(&survivors, " and fewer of its holders are left,");
+    notice(
+        "warning: coded data survives the loss of %s, and needs %u machines to be read. If the majority is lost%s no "
+        "old file can be recovered, apart from tiny ones. With copies, each survivor gives back all that it holds. "
+        "Keep a backup or a standby",
+        counted(after->copies - 1, "member", "members").text, after->columns, (const char *)survivors.p);
+    buf_free(&survivors);
     if (after->copies == 2)
         notice("note: with one parity column, a bad sector during a repair loses data. Two are much safer; they need "
                "3 copies and at least 4 storage members");
@@ -207,7 +216,7 @@ static void show(const struct admin *j)
     if (j->json)
         put_json(placement_parity_json(&status), JSON_INDENT(2) | JSON_PRESERVE_ORDER);
     else
-        placement_print_parity(stdout, &status);
+        placement_print_parity(stdout, &j->f, &status);
 }
 
 int cmd_parity(int argc, char **argv)

@@ -73,7 +73,7 @@ static void print_space(const struct cluster_facts *f)
         printf("  %s of that free space is in scheduled snapshots, which are deleted when new files need it\n",
                shown_size(leader->status.free_snapshot_bytes).text);
     if (compression_is_used(&leader->status)) compression_print(stdout, &leader->status);
-    if (known) placement_print(stdout, &copies);
+    if (known) placement_print(stdout, f, &copies);
     preview_suggest_copies(stdout, f);
 }
 

@@ -1,6 +1,9 @@
 /* preview.c - see preview.h. */
 #include "admin/client/reports/preview.h"
 
+#include <ctype.h>
+#include <stdlib.h>
+
 #include "admin/client/member_name.h"
 #include "admin/client/reports/copies.h"
 #include "admin/client/reports/zones.h"
@@ -32,6 +35,7 @@ static json_t *forecast_json(const struct forecast *f)
     json_set_number(object, "stored_bytes", f->stored_bytes);
     json_set_number(object, "limit_bytes", f->limit_bytes);
     json_set_number(object, "unbacked_bytes", f->unbacked_bytes);
+    json_set_number(object, "excess_bytes", f->excess_bytes);
     return object;
 }
 
@@ -74,6 +78,9 @@ void preview_print_for(const struct admin *j, const struct forecast_change *chan
     if (preview_broken_reservations(&j->f, change))
         printf("%s that programs have reserved with fallocate would no longer fit.\n",
                sized(after.unbacked_bytes).text);
+    char *shortfall = change ? preview_shortfall(&j->f, change) : NULL;
+    if (shortfall) printf("%c%s.\n", toupper((unsigned char)*shortfall), shortfall + 1);
+    free(shortfall);
     if (after.coding_awaits)
         printf("No further data is coded until node %" PRIu64 " has returned, or has been replaced or removed.\n",
                after.coding_awaits);
@@ -108,6 +115,21 @@ struct words preview_space_advice(const struct cluster_facts *f, const struct fo
     else if ((bytes = preview_space_needed(f, change, 0)))
         snprintf(w.text, sizeof w.text, "add %.12s to each storage member", sized(bytes).text);
     return w;
+}
+
+char *preview_shortfall(const struct cluster_facts *f, const struct forecast_change *change)
+{
+    const struct forecast after = preview_forecast(f, change);
+    struct kv_copies_status status;
+    copies_of_cluster(f, &status);
+    const struct kv_member_copies *leaver = kv_copies_member(&status, change->leave);
+    if (!leaver || leaver->reachable || !after.excess_bytes || after.too_small_is_unknown) return NULL;
+    struct words form = counted(after.copies, "copy", "copies");
+    if (after.coded_bytes) snprintf(form.text, sizeof form.text, "%u+%u columns", after.columns, after.copies - 1);
+    return str_printf("without node %" PRIu64
+                      ", the file data does not fit in %s, so some of it lacks redundancy until "
+                      "you add a machine, %s, or delete files",
+                      change->leave, form.text, preview_space_advice(f, change, 0).text);
 }
 
 /* ---- more copies ---- */

@@ -19,6 +19,9 @@ void preview_print_for(const struct admin *j, const struct forecast_change *chan
 uint64_t preview_space_needed(const struct cluster_facts *f, const struct forecast_change *change, uint64_t member);
 /* For a change with an excess, says how much space to add: to this member if that suffices, and otherwise to all. */
 struct words preview_space_advice(const struct cluster_facts *f, const struct forecast_change *change, uint64_t member);
+/* Returns NULL, or a warning if the change removes a dead member whose data the others have no space for. The caller
+ * frees it. */
+char *preview_shortfall(const struct cluster_facts *f, const struct forecast_change *change);
 /* Returns NULL, or a refusal if the change raises the number of copies beyond the space. The caller frees it. */
 char *preview_copies_objection(const struct cluster_facts *f, const struct forecast_change *change);
 /* Prints a line if `auto` keeps fewer copies than the members now allow. */

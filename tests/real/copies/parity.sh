@@ -11,7 +11,7 @@ for size in 1 63 64 1023 3073 70001; do head -c $size /dev/urandom | tee "files/
 put_files later 3
 umount "$M"
 
-expect 0 "If fewer than 3 machines survive" parity on --after 0s
+expect 0 "majority is lost, at most 2 machines are left, and no old file" parity on --after 0s
 grep -Eq "^used on all disks +81[.0-9]*M +45[.0-9]*M$" <<<"$said"
 coded 3 3
 takes 45 1 2 3 4 5
