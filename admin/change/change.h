@@ -81,7 +81,7 @@ struct change_output {
     void *arg;
     void (*say)(void *arg, enum change_tone tone, uint64_t node, const char *text);
     void (*show_forecast)(void *arg, const struct forecast_change *proposal);
-    void (*list_last_copies)(void *arg, uint64_t node);
+    bool (*list_last_copies)(void *arg, uint64_t node); /* see at_risk_list_last_copies() */
     void (*explain_no_leader)(void *arg);
 };
 

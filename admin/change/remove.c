@@ -65,7 +65,7 @@ static uint64_t bytes_on_stores(const struct status *node)
 static bool is_inherited(const struct change *c, const struct view *v)
 {
     if (v->step != DRAIN_STRANDED || !c->brings_stores) return false;
-    return !c->removal.makes_way || bytes_on_stores(c->in->node) >= v->member.last_copy_bytes;
+    return !c->removal.makes_way || bytes_on_stores(c->in->node) >= v->bytes;
 }
 
 static bool can_finish(const struct change *c, const struct view *v)
@@ -110,9 +110,18 @@ static bool majority_remains(const struct change *c, uint64_t id)
 
 /* ---- refusals ---- */
 
-static void list_last_copies(struct change *c, uint64_t id)
+/* Returns whether the removal may lose data. The leader counts a member with one bad range as lacking its whole band,
+ * so its figure is only an upper bound. */
+static bool list_last_copies(struct change *c, const struct view *v)
 {
-    if (c->output.list_last_copies) c->output.list_last_copies(c->output.arg, id);
+    if (!v->member.last_copy_bytes) return false;
+    return !c->output.list_last_copies || c->output.list_last_copies(c->output.arg, v->member.id);
+}
+
+/* Without bands, a dead member may go at once, but the others may have the same damage. */
+static void list_unplaced_loss(struct change *c, const struct view *v)
+{
+    if (v->step == DRAIN_DONE && !v->status.placing && !v->member.reachable) list_last_copies(c, v);
 }
 
 static enum step_result refuse_too_few(struct change *c, const struct view *v)
@@ -130,9 +139,11 @@ static enum step_result refuse_too_few(struct change *c, const struct view *v)
                         v->member.id, v->status.settings.min);
 }
 
-static enum step_result refuse_stranded(struct change *c, uint64_t id)
+static enum step_result refuse_stranded(struct change *c, uint64_t id, bool loses)
 {
-    if (c->brings_stores)
+    if (!loses)
+        change__warn(c, "note: the other members have not confirmed all of that node's data, but can read every file");
+    else if (c->brings_stores)
         change__warn(c,
                      "note: the reused stores lack some of that data. If node %" PRIu64
                      " had other stores, name all of them with --store, and repeat the command",
@@ -153,8 +164,8 @@ static enum step_result refuse_stranded(struct change *c, uint64_t id)
 static enum step_result refuse(struct change *c, const struct view *v)
 {
     if (v->step == DRAIN_TOO_FEW) return refuse_too_few(c, v);
-    list_last_copies(c, v->member.id);
-    if (v->step == DRAIN_STRANDED) return refuse_stranded(c, v->member.id);
+    const bool loses = list_last_copies(c, v);
+    if (v->step == DRAIN_STRANDED) return refuse_stranded(c, v->member.id, loses);
     const struct forecast_change removal = {.leave = v->member.id};
     if (preview_forecast(c->in->facts, &removal).too_small_is_unknown)
         change__warn(c, "note: only known space counts; %s", preview_space_advice(c->in->facts, &removal, 0).text);
@@ -165,7 +176,7 @@ static enum step_result refuse(struct change *c, const struct view *v)
                         "node %" PRIu64 " stays a member, because %s of its data cannot move: %s. %s. With --force, it "
                         "is removed anyway and that data %s",
                         v->member.id, sized(v->bytes).text, copies_obstacle(v->obstacle), remedy,
-                        v->member.last_copy_bytes ? "is lost or has fewer copies" : "has fewer copies");
+                        loses ? "is lost or has fewer copies" : "has fewer copies");
 }
 
 static enum step_result refuse_second_drain(struct change *c, uint64_t earlier)
@@ -220,8 +231,9 @@ enum step_result change__check_removal(struct change *c, const struct forecast_c
     if (!can_finish(c, &v)) {
         bool is_last_storage = v.step == DRAIN_TOO_FEW && copies_storage_members(&v.status) == 1;
         if (!c->intent.force || is_last_storage) return refuse(c, &v);
-        list_last_copies(c, proposal->leave);
+        list_last_copies(c, &v);
     }
+    if (c->intent.dry_run) list_unplaced_loss(c, &v);
     if (breaks_reservations(c, &v, proposal)) return refuse_for_reservations(c, proposal);
     if (c->intent.kind == CHANGE_CHECK_REPLACEABLE && is_inherited(c, &v) && !c->intent.with_stores)
         change__warn(c,
@@ -317,10 +329,13 @@ enum step_result change__undo_drain(struct change *c)
 void change__announce_removal(struct change *c, const struct forecast_change *proposal)
 {
     unsigned before = preview_forecast(c->in->facts, NULL).copies;
-    unsigned after = preview_forecast(c->in->facts, proposal).copies;
-    if (!after || after >= before) return;
-    change__warn(c, "warning: without node %" PRIu64 ", the cluster keeps %s of the data instead of %u",
-                 proposal->leave, counted(after, "copy", "copies").text, before);
+    const struct forecast after = preview_forecast(c->in->facts, proposal);
+    if (after.copies && after.copies < before)
+        change__warn(c, "warning: without node %" PRIu64 ", the cluster keeps %s of the data instead of %u",
+                     proposal->leave, counted(after.copies, "copy", "copies").text, before);
+    char *shortfall = preview_shortfall(c->in->facts, proposal);
+    if (shortfall) change__warn(c, "warning: %s", shortfall);
+    free(shortfall);
 }
 
 /* No data moves for a removal that the leader is going to refuse. `leave` has checked that, and may name an heir. */
@@ -333,9 +348,9 @@ static bool needs_drain(const struct change *c)
 static enum step_result give_up(struct change *c, const struct view *v)
 {
     if (!c->intent.force || v->step == DRAIN_TOO_FEW) return refuse(c, v);
-    list_last_copies(c, v->member.id);
+    const bool loses = list_last_copies(c, v);
     change__warn(c, "warning: removing node %" PRIu64 " anyway, %s", v->member.id,
-                 v->member.last_copy_bytes ? "which loses that data" : "which leaves some data with fewer copies");
+                 loses ? "which loses that data" : "which leaves some data with fewer copies");
     c->removal.abandons = true;
     return STEP_DONE;
 }
@@ -365,6 +380,7 @@ enum step_result change__begin_drain(struct change *c)
     if (c->intent.kind == CHANGE_REMOVE && !r->announced && can_finish(c, &v) && breaks_reservations(c, &v, &proposal))
         return refuse_for_reservations(c, &proposal);
     if (!r->announced && (c->intent.force || can_finish(c, &v))) change__announce_removal(c, &proposal);
+    if (!r->announced) list_unplaced_loss(c, &v);
     r->announced = true;
     if (!can_finish(c, &v)) return give_up(c, &v);
     /* A successor that has taken the member's address and stores can offer their data only after the removal. */

@@ -40,10 +40,10 @@ static void show_forecast(void *arg, const struct forecast_change *proposal)
         preview_print_for(d->admin, proposal, &d->node, d->intent->kind != CHANGE_JOIN);
 }
 
-static void list_last_copies(void *arg, uint64_t node)
+static bool list_last_copies(void *arg, uint64_t node)
 {
     const struct driver *d = arg;
-    at_risk_list_last_copies(&d->admin->f, node);
+    return at_risk_list_last_copies(&d->admin->f, node);
 }
 
 static void explain_no_leader(void *arg)

@@ -203,15 +203,17 @@ static void await_deletions(struct run *r)
 
 static void find_damaged(struct run *r)
 {
+    struct at_risk_client client;
     struct buf ranges = {0};
     int err = 0;
+    at_risk_open(&client, &r->members, r->timeout_ms);
     for (struct target *t = r->targets; t < r->targets + r->count; t++) {
-        int failure = t->code && !t->error[0] ? scrub_damage_ask(r->loop, t->node->member.addr, &ranges) : 0;
+        int failure = t->code && !t->error[0] ? at_risk_ask_lost(&client.source, t->node, &ranges) : 0;
         if (failure) err = failure;
         if (t->code && !t->error[0]) poll_target(t, r->timeout_ms);
     }
-    int failure = at_risk_find_users(&r->members, (struct node_range *)ranges.p, ranges.n / sizeof(struct node_range),
-                                     r->timeout_ms, &r->damaged);
+    int failure = at_risk_find_users(&client.source, &ranges, &r->damaged);
+    at_risk_close(&client);
     if (err || failure)
         fail(EXIT_FAILED,
              "the list of damaged files is incomplete: %s. It needs a quorum, and release 0.5.0 on all members",

@@ -9,39 +9,6 @@
 #include "util/json.h"
 #include "util/text.h"
 
-#define ASK_NS (10 * NS_PER_S)
-
-static int parse_ranges(char *text, struct buf *ranges)
-{
-    for (; *text; text++) {
-        struct node_range range = {.index = strtoull(text, &text, 10)};
-        range.off = (uint32_t)strtoul(text, &text, 10);
-        range.n = (uint32_t)strtoul(text, &text, 10);
-        if (*text != '\n' || !range.n) return QE_FRAME;
-        buf_append(ranges, &range, sizeof range);
-    }
-    return 0;
-}
-
-int scrub_damage_ask(struct io_loop *loop, const char addr[ADDR_MAX], struct buf *ranges)
-{
-    size_t start = ranges->n, before;
-    int err;
-    do {
-        struct buf page = {0};
-        struct kv_admin_call call = {.what = KV_ADMIN_LOST_RANGES,
-                                     .id = (ranges->n - start) / sizeof(struct node_range),
-                                     .deadline = clock_now(io_clock(loop)) + ASK_NS};
-        memcpy(call.addr, addr, sizeof call.addr);
-        before = ranges->n;
-        err = cli_node_admin(loop, &call, &page);
-        put_u8(&page, 0);
-        if (!err) err = parse_ranges((char *)page.p, ranges);
-        buf_free(&page);
-    } while (!err && ranges->n > before);
-    return err;
-}
-
 void scrub_damage_search(const struct cluster *cluster, uint64_t timeout_ms, const struct at_risk *list,
                          struct restorable *out)
 {

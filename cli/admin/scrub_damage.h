@@ -6,8 +6,6 @@
 
 #include "admin/recover/restorable.h"
 
-/* Appends each struct node_range that the node's last pass has found lost. Returns 0 or an error. */
-int scrub_damage_ask(struct io_loop *loop, const char addr[ADDR_MAX], struct buf *ranges);
 /* Searches the snapshots for intact versions of the listed files. */
 void scrub_damage_search(const struct cluster *cluster, uint64_t timeout_ms, const struct at_risk *list,
                          struct restorable *out);

@@ -193,6 +193,20 @@ static struct removal judge_backlogs(const struct evidence *e, const struct safe
     return r;
 }
 
+/* The repair that follows the removal of a dead member uses the same sources as a drain. The leader counts last copies
+ * in bytes of files, but a column takes only a K-th of that. */
+static struct removal judge_dead(const struct evidence *e)
+{
+    uint64_t bytes = e->member->last_copy_bytes;
+    if (!e->status->placing || !bytes) return (struct removal){.step = DRAIN_DONE};
+    census_for_each(part, &e->in.census)
+    {
+        if (part.k && part.members & e->leaver && !census_copies(&part, e->in.census.budget.complete & ~e->leaver))
+            bytes = plan_minus(bytes, part.bytes - part.bytes / part.k);
+    }
+    return (struct removal){.step = DRAIN_STRANDED, .bytes = bytes};
+}
+
 struct removal removal_judge(const struct safety_view *v, const struct forecast_change *change, uint64_t since)
 {
     const struct safety_member *seen = safety_member(v, change->leave);
@@ -206,13 +220,11 @@ struct removal removal_judge(const struct safety_view *v, const struct forecast_
     e.after = &after;
     uint32_t min = change->settings ? change->settings->min : b->settings.min;
     if (!e.member->witness && after.storage_members < min) return (struct removal){.step = DRAIN_TOO_FEW};
-    /* The repair that follows the removal of a dead member uses the same sources as a drain. */
-    if (!e.member->reachable && !seen->status)
-        return (struct removal){.step = e.status->placing && e.member->last_copy_bytes ? DRAIN_STRANDED : DRAIN_DONE};
+    e.leaver = budget_find(b, seen->id);
+    if (!e.member->reachable && !seen->status) return judge_dead(&e);
     e.is_estimated = !v->leader->census;
     e.is_fenced = seen->fenced;
     e.excused = excused_members(v, b);
-    e.leaver = budget_find(b, seen->id);
     e.others = trusted_members(v, &e.in) & ~e.leaver;
     e.takers = plan_count(b->eligible & b->reachable & ~e.leaver);
     e.takers += change->join.id && !change->join.witness && !budget_find(b, change->join.id);

@@ -18,7 +18,7 @@ enum drain_step {
 struct removal {
     enum drain_step step;
     enum kv_stuck obstacle; /* of DRAIN_BLOCKED */
-    uint64_t bytes;         /* for which the cluster still relies on the member */
+    uint64_t bytes;         /* for which the cluster still relies on the member; DRAIN_STRANDED: on its disks */
     uint64_t lagging;       /* the member whose backlog is the only reason for DRAIN_MOVE, or 0 */
 };
 
