@@ -49,13 +49,13 @@ uint64_t laws_expired_snapshots(struct laws *w)
     return most;
 }
 
-/* QFS_LAWS=24 checks only laws 2 and 4. The digit 0 stands for law 10. */
+/* QFS_LAWS=24 checks only laws 2 and 4. The digit 0 stands for law 10, and c for law 12. */
 void laws_broken(struct laws *w, enum law law, const char *format, ...)
 {
     const char *only = getenv("QFS_LAWS");
     char text[512];
     va_list args;
-    if (only && !strchr(only, (int)('0' + law % 10))) return;
+    if (only && !strchr(only, law == LAW_REPORTS ? 'c' : (int)('0' + law % 10))) return;
     va_start(args, format);
     vsnprintf(text, sizeof text, format, args);
     va_end(args);

@@ -4,6 +4,7 @@
  *   2. The cluster makes nothing worse.       5. Damage does not spread.
  *   3. Redundancy returns.                    6. Safe commands finish.
  *   7. A full member suffices.               10. A shortage refuses, and loses nothing.
+ *  12. Reports of loss are exact.
  *
  * The evidence is what the simulated disks hold (census.c) and what a client gets (reads.c). The claims come from the
  * code behind `quorumfs status`. All sizes are 1/256 of the shipped ones, and all rules and times are the shipped ones.
@@ -40,7 +41,8 @@ enum law {
     LAW_DAMAGE,
     LAW_FINISH,
     LAW_FULL_MEMBER,
-    LAW_SHORTAGE = 10
+    LAW_SHORTAGE = 10,
+    LAW_REPORTS = 12
 };
 
 enum copy_state {
@@ -338,10 +340,18 @@ void laws_try_reinstall(struct laws *w);
 /* Runs only the first command, on stopped machines. Returns the one that it has chosen, or NULL if it fails. */
 struct laws_machine *laws_run_recover(struct laws *w, const struct band_members *here,
                                       const struct band_members *elsewhere);
-void laws_recover_from(struct laws *w, struct band_members survivors); /* All other machines are lost. */
-void laws_recover(struct laws *w);                                     /* draws the survivors */
-void laws_check_full_members(struct laws *w);                          /* those that are catching up */
-void laws_try_full_member(struct laws *w);                             /* the one that has stored the fewest entries */
+void laws_recover_with_losses(struct laws *w, struct band_members survivors); /* All other machines are lost. */
+void laws_recover_from(struct laws *w, struct band_members survivors);        /* It also deletes the lost files. */
+void laws_recover(struct laws *w);                                            /* draws the survivors */
+void laws_check_full_members(struct laws *w);                                 /* those that are catching up */
+void laws_try_full_member(struct laws *w); /* the one that has stored the fewest entries */
+
+/* ---- reports.c: each check returns the number of files that cannot be read ---- */
+
+/* Scrubs the members as `scrub --list-damaged` does. It checks nothing unless they all serve. */
+unsigned laws_check_scrub_list(struct laws *w);
+/* Compares the list of `member remove` with what can be read while the member is off. A majority has to remain. */
+unsigned laws_check_removal_list(struct laws *w, struct laws_machine *m);
 
 /* ---- shortages.c ---- */
 

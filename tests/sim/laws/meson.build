@@ -24,6 +24,8 @@ sim_laws_sources = files(
   'reinstall.c',
   'remedy_stories.c',
   'repair.c',
+  'report_stories.c',
+  'reports.c',
   'restart_stories.c',
   'shortages.c',
   'space_stories.c',

@@ -118,7 +118,7 @@ static void stop_all(struct laws *w, const struct band_members *survivors)
 }
 
 /* If the leader survives, the others may stay on their machines, and are then named with --survivor. */
-void laws_recover_from(struct laws *w, struct band_members survivors)
+void laws_recover_with_losses(struct laws *w, struct band_members survivors)
 {
     struct band_members here = survivors, elsewhere = {0};
     uint64_t former = node_cluster(w->machines[survivors.ids[0] - 1].server->node);
@@ -143,6 +143,13 @@ void laws_recover_from(struct laws *w, struct band_members survivors)
     laws_connect(w);
     w->in_trial = true;
     add_survivors(w, &survivors, former, node_cluster(best->server->node));
+    w->in_trial = false;
+}
+
+void laws_recover_from(struct laws *w, struct band_members survivors)
+{
+    laws_recover_with_losses(w, survivors);
+    w->in_trial = true;
     delete_lost_files(w);
     w->in_trial = false;
 }

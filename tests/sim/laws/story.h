@@ -32,6 +32,7 @@ extern const struct story drop_stories[];
 extern const struct story zone_stories[];
 extern const struct story parity_stories[];
 extern const struct story regain_stories[];
+extern const struct story report_stories[];
 
 static inline struct laws_machine *story_machine(struct laws *w, unsigned id) { return &w->machines[id - 1]; }
 

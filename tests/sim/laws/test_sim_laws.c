@@ -26,7 +26,10 @@
  *    within the memory, and reading and deleting work. `full-memory` repeats this under `ulimit -d`.
  * 10. A shortage refuses, and loses nothing. All members run out of bytes, inodes, a disk quota or memory, and may
  *    restart. Writes then fail with ENOSPC, health names the resource and the members, and files and snapshots stay.
- *    Within 10 seconds of the release, writes succeed, and health stops saying that they fail. */
+ *    Within 10 seconds of the release, writes succeed, and health stops saying that they fail.
+ * 12. Reports of loss are exact. After any loss, a scrub lists the files whose reads fail, and no others, and `status`
+ *    then names the same. A removal lists those that cannot be read without its member. Stories go beyond what was
+ *    promised, with more data than one member holds (report_stories.c). */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -141,6 +144,7 @@ static void run_with(uint64_t seed, bool failing_disks)
     laws_try_claim(w);
     if (seed % SHORTAGE_EVERY == 1) laws_try_shortage(w, prng_below(&w->rng, LAWS_SHORTAGES), prng_chance(&w->rng, 50));
     laws_read_everything(w);
+    if (sim_has_lost_data(w->cluster)) laws_check_scrub_list(w);
     laws_check_healed(w);
     rewritten_runs += w->model->store->local.rewritten_bytes > 0;
     repacked_runs += w->repacked > 0;
@@ -206,6 +210,7 @@ static void test_stories(void **state)
     tell_stories(drop_stories);
     tell_with_seeds(parity_stories, PARITY_STORY_SEEDS);
     tell_with_seeds(regain_stories, PARITY_STORY_SEEDS);
+    tell_with_seeds(report_stories, PARITY_STORY_SEEDS);
 }
 
 static void test_laws(void **state)
