@@ -40,6 +40,7 @@ expect 2 "--zone does not apply" q join "$(q token create -C "$C" --role read-on
 expect 1 "node 9 is not a member" q member zone 9 attic -C "$C"
 
 say "init and join change the options of any member, and a zone's name stays text"
+# shellcheck disable=SC2016 # Nothing may expand it.
 room='<b>Ann'\''s "room" $(touch ran)'
 expect 0 "^zone: " as_host big join --dir m1 --zone "$room" --mount-options inotify
 refute grep -q "quorumfs join " <<<"$said"
