@@ -230,12 +230,22 @@ static int locate_point(struct scope *s, const struct mount_entry *mount, bool e
 
 /* ---- the interface ---- */
 
+/* Inside a mount, a plain relative name starts at the scope's root, like a key. */
+static bool is_plain_name(const char *given)
+{
+    char cwd[PATH_MAX];
+    struct mount_entry mount;
+    size_t first = strcspn(given, "/");
+    if (first <= 2 && memcmp(given, "..", first) == 0) return false;
+    return getcwd(cwd, sizeof cwd) && mount_table_find(cwd, &mount);
+}
+
 int scope_parse(struct scope *s, const char *command, const char *spec, const char *path)
 {
     char text[PATH_MAX];
     *s = (struct scope){0};
     if (!spec) {
-        s->home_named = path && path[0] == '/' && mount_table_locate(path, &s->home, text);
+        s->home_named = path && !is_plain_name(path) && mount_table_locate(path, &s->home, text);
         if (!s->home_named && getcwd(text, sizeof text)) mount_table_find(text, &s->home);
         if (s->home_named && !cluster_variable()) spec = s->home.source;
     } else {
@@ -301,16 +311,6 @@ int scope_locate(struct scope *s, const char *local, char out[PATH_MAX])
     if (!code) code = join(top, s->last.path, s->last.snapshot);
     if (!code) code = join(out, top, rest);
     return code ? code : scope_follow_standby(s, out);
-}
-
-/* Inside a mount, a plain relative name starts at the scope's root, like a key. */
-static bool is_plain_name(const char *given)
-{
-    char cwd[PATH_MAX];
-    struct mount_entry mount;
-    size_t first = strcspn(given, "/");
-    if (first <= 2 && memcmp(given, "..", first) == 0) return false;
-    return getcwd(cwd, sizeof cwd) && mount_table_find(cwd, &mount);
 }
 
 int scope_directory(struct scope *s, const char *given, bool exists, char out[PATH_MAX])

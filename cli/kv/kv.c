@@ -331,8 +331,8 @@ int cmd_kv(int argc, char **argv)
 
     struct scope scope;
     struct cli_client client;
-    bool names_key = parsed.count && verbs[parsed.verb] != kv_txn;
-    result = scope_parse(&scope, "kv", a.spec, names_key ? parsed.operands[0] : NULL);
+    bool names_file = parsed.count && verbs[parsed.verb] != kv_txn && parsed.operands[0][0] == '/';
+    result = scope_parse(&scope, "kv", a.spec, names_file ? parsed.operands[0] : NULL);
     if (result) return result;
     cli_client_open(&client, &scope.cluster, "kv");
     result = scope_open(&scope, &client, a.timeout_ms);
