@@ -14,6 +14,7 @@
 #include "fs/snapshots/history.h"
 #include "fs/data/payload.h"
 #include "fs/data/remnant.h"
+#include "fs/snapshots/omitted.h"
 #include "fs/snapshots/pinned.h"
 #include "fs/accounts/quota.h"
 #include "fs/varint.h"
@@ -295,6 +296,7 @@ static int check_row(struct checker *c, struct slice key, struct slice value)
 {
     struct run x;
     uint8_t kind = key.p[0];
+    if (kind == ROW_OMITTED && !fs__omitted_is_valid(c->fs, key, value)) return wrong(c, "a row about omitted volumes is invalid");
     if (!memchr("Wabegilmopqx", kind, 12)) return 0;
     if (kind == ROW_COUNTERS ? key.n != 1 : !fs__key_has_id(key)) return wrong(c, "a row of kind '%c' has a bad key", kind);
     switch (kind) {

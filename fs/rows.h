@@ -35,6 +35,7 @@
     X(SCHEDULE, 'X') /* kv/store/snapshots/named.c */ \
     X(MEMBER_FLAGS, 'Y') /* kv/store/space/copies.h */ \
     X(MACHINE, 'Z') /* kv/store/identities/machines.h */ \
+    X(OMITTED, '[') /* fs/snapshots/omitted.h */ \
     X(KEPT, ']') /* kv/store/leases/kept_rows.h */ \
     X(ACCOUNT, '^') /* fs/accounts/account_row.c */ \
     X(FURTHER_NAMES, '`') /* fs/accounts/account_row.c */ \

@@ -14,6 +14,7 @@
 #include "fs/data/data.h"
 #include "fs/snapshots/hidden.h"
 #include "fs/snapshots/history.h"
+#include "fs/snapshots/omitted.h"
 #include "fs/snapshots/pinned.h"
 #include "fs/accounts/quota.h"
 #include "fs/session.h"
@@ -38,6 +39,7 @@ void fs__funeral_apply(struct funeral *f, struct fs *fs, struct inode *n, struct
 {
     fs__plan_apply(&f->plan, fs, n, c);
     if (fs__is_regular(n)) fs__hidden_forget(fs, n->contents);
+    fs__omitted_forget_file(fs, n);
     fs->freed++;
     fs__account_removal(fs->map, n->a.ino);
     if (n->a.has_xattr) drop_xattrs(fs, n->a.ino);

@@ -2,6 +2,7 @@
 #include "standby/quotas.h"
 
 #include "kv/proto/quota.h"
+#include "kv/proto/unscheduled.h"
 #include "standby/call.h"
 
 static int ask(void *site, const struct kv_op *op, struct buf *data) { return standby_ask(site, op, NULL, data); }
@@ -40,6 +41,34 @@ static int import_differences(struct standby_link *link, struct reader of_source
     return err;
 }
 
+/* Sets or removes the option of each volume in `ids` that `others` lacks. */
+static int import_options(struct standby_link *link, struct slice ids, struct slice others, bool unscheduled)
+{
+    for (struct reader in = reader_of(ids); reader_left(&in) >= sizeof(uint64_t);) {
+        const struct kv_op op = {.code = KV_QUOTA_IMPORT,
+                                 .ino = get_u64(&in),
+                                 .flags = unscheduled ? KV_UNSCHEDULED : 0,
+                                 .mode = unscheduled ? 0 : KV_UNSCHEDULED};
+        int err = kv_unscheduled_has(others, op.ino) ? 0 : standby_ask(link->standby, &op, NULL, NULL);
+        if (err && err != -ENODEV && err != -EPERM) return standby__site_failed(link, link->standby, err);
+    }
+    return 0;
+}
+
+static int copy_options(struct standby_link *link)
+{
+    const struct kv_op list = kv_op_unscheduled(0, 0);
+    struct buf of_source = {0}, of_standby = {0};
+    if (level_min(kv_client_level(link->source->client), kv_client_level(link->standby->client)) < LEVEL_0_12) return 0;
+    int err = standby__site_failed(link, link->source, ask(link->source, &list, &of_source));
+    if (!err) err = standby__site_failed(link, link->standby, ask(link->standby, &list, &of_standby));
+    if (!err) err = import_options(link, buf_slice(&of_source), buf_slice(&of_standby), true);
+    if (!err) err = import_options(link, buf_slice(&of_standby), buf_slice(&of_source), false);
+    buf_free(&of_source);
+    buf_free(&of_standby);
+    return err;
+}
+
 int standby__copy_quotas(struct standby_link *link)
 {
     struct buf of_source = {0}, of_standby = {0};
@@ -49,5 +78,5 @@ int standby__copy_quotas(struct standby_link *link)
     if (!err) err = import_differences(link, reader_of(buf_slice(&of_source)), reader_of(buf_slice(&of_standby)));
     buf_free(&of_source);
     buf_free(&of_standby);
-    return err;
+    return err ? err : copy_options(link);
 }

@@ -1,5 +1,6 @@
 /* account_count.c - changes the settings of accounts, and counts the existing inodes in steps. See account.h. */
 #include "fs/accounts/quota.h"
+#include "fs/snapshots/omitted.h"
 
 enum { COUNT_STEP_ROWS = 1024, XATTR_BYTES_PER_ROW = 16 };
 
@@ -83,5 +84,6 @@ void fs__volume_remove(struct fs *fs, uint64_t id)
 {
     struct key k;
     fs_account_set(fs, id, FS_LIMITS_OF_VOLUMES, &(struct fs_limits){0});
+    fs__omitted_forget_volume(fs, id);
     omap_del(fs->map, fs__key_id(&k, ROW_VOLUME, id));
 }

@@ -13,6 +13,7 @@
 #include "fs/snapshots/history.h"
 #include "fs/data/payload.h"
 #include "fs/accounts/quota.h"
+#include "fs/snapshots/omitted.h"
 #include "fs/snapshots/retained.h"
 #include "fs/varint.h"
 
@@ -455,6 +456,7 @@ static void count_blocks(const struct plan *p, const struct fs *fs, struct inode
 void fs__plan_apply(struct plan *p, struct fs *fs, struct inode *n, struct counters *c)
 {
     check(n->contents == p->contents && fs__plan_check(p, n, c) == 0);
+    fs__omitted_note_file(fs, n);
     uint64_t lo = 0, hi = 0;
     if (p->packed.plain || (fs->level >= LEVEL_0_9 && fs__packing_of(fs->map, n->a.ino).plain))
         find_surroundings(p, fs->map, &lo, &hi);

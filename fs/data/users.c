@@ -5,6 +5,7 @@
 
 #include "fs/data/extent.h"
 #include "fs/snapshots/history.h"
+#include "fs/snapshots/omitted.h"
 
 static const uint8_t FIRST_EXTENT[] = {ROW_EXTENT}, FIRST_SAVED_EXTENT[] = {ROW_SAVED, ROW_EXTENT};
 
@@ -108,7 +109,7 @@ static uint32_t first_after(const struct snapshot_marks *m, uint32_t id, uint64_
 }
 
 /* Marks the snapshots that show the row as snapshot `newest` does. */
-static void mark(const struct fs *fs, struct snapshot_marks *m, struct slice key, uint32_t newest)
+static void mark(const struct fs *fs, struct snapshot_marks *m, struct slice key, uint32_t newest, uint64_t volume)
 {
     struct saved_key k;
     struct saved_row older;
@@ -119,6 +120,11 @@ static void mark(const struct fs *fs, struct snapshot_marks *m, struct slice key
     if (first >= end) return;
     m->opens[first]++;
     m->opens[end]--;
+    for (uint32_t at = first; volume && at < end; at++) {
+        if (!fs_snapshot_omits(fs->map, m->all[at].id, volume)) continue;
+        m->opens[at]--;
+        m->opens[at + 1]++;
+    }
 }
 
 static void visit_row(const struct fs *fs, const struct fs_search *search, struct snapshot_marks *m,
@@ -131,7 +137,7 @@ static void visit_row(const struct fs *fs, const struct fs_search *search, struc
     if (fs__extent_decode(row.key, row.value, &e) || !fs__extent_in_log(&e)) return;
     if (!search->matches(search->ctx, e.loc, fs__extent_stored(&e))) return;
     uint32_t newest = saved ? row.id : fs__history_showing(fs, row.key);
-    if (newest) mark(fs, m, row.key, newest);
+    if (newest) mark(fs, m, row.key, newest, saved ? row.volume : fs__omitted_with(fs, row.key));
 }
 
 static bool starts_with(struct slice key, struct slice prefix)

@@ -11,6 +11,7 @@
 #include "fs/accounts/quota.h"
 #include "fs/session.h"
 #include "fs/keys/stamp.h"
+#include "fs/snapshots/omitted.h"
 #include "fs/xattr.h"
 
 enum {
@@ -225,6 +226,24 @@ static bool number_is_taken(const struct fs *fs, uint64_t ino)
     return fs__extent_first(&it, fs->map, ino, 0, &e) != 0;
 }
 
+static bool was_elsewhere(const struct fs *fs, const struct inode *n)
+{
+    struct key k;
+    struct inode past;
+    const struct slice key = fs__key_id(&k, ROW_INODE, n->a.ino);
+    for (struct saved_row row = {0}; fs__saved_find(fs->map, key, row.id + 1, &row);)
+        if (row.present && fs__inode_decode(row.value, n->a.ino, &past) == 0 && past.volume != n->volume) return true;
+    return false;
+}
+
+/* Only a source that has reused an inode number, as it can after `recover`, moves one into a volume. */
+static void note_volume(struct fs *fs, const struct inode *old, const struct inode *n)
+{
+    if (fs->level < LEVEL_0_12 || (old->a.mode && old->volume == n->volume)) return;
+    if (old->a.mode) fs__omitted_forget_file(fs, old);
+    if (n->volume && !fs__is_volume_root(n) && (old->a.mode || was_elsewhere(fs, n))) fs__omitted_mix(fs, n->volume);
+}
+
 /* A number changes its type only if the source has reused it, as it can after `recover`. */
 static int import_inode(struct importer *im, struct inode *old, const struct fs_record *record)
 {
@@ -239,6 +258,7 @@ static int import_inode(struct importer *im, struct inode *old, const struct fs_
     int err = old->a.mode && (!same_type || (moves && hides_entries)) ? remove_contents(im, old) : 0;
     if (!err && !same_type) err = count_new_type(fs, old, &n);
     if (err) return err;
+    note_volume(fs, old, &n);
     if (same_type) keep_local_fields(old, &n);
     n.a.version = old->a.version;
     n.a.has_xattr = old->a.has_xattr;

@@ -6,6 +6,7 @@
 #include "fs/dirent.h"
 #include "fs/snapshots/hidden.h"
 #include "fs/snapshots/history.h"
+#include "fs/snapshots/omitted.h"
 
 struct search {
     const struct fs *fs;
@@ -114,9 +115,11 @@ static bool same_xattrs(struct search *s, uint64_t ino)
     return had == has;
 }
 
-/* The current tree has files that no view shows. */
+/* Returns whether one tree can have files there that the other cannot show. */
 static bool hides_entries(const struct search *s, uint64_t dir)
 {
+    const struct omap *map = s->fs->map;
+    if (fs_snapshot_omits(map, s->from.id, dir) != fs_snapshot_omits(map, s->to.id, dir)) return true;
     return s->to.id == FS_DELTA_LIVE && fs__volume_excluded(s->fs->map, dir);
 }
 
@@ -186,7 +189,7 @@ static bool visit_next_volume(struct search *s, struct fs_position *at)
     struct fs_volume volume;
     if (!fs_volume_next(s->fs, at->ino, &volume)) return false;
     at->ino = volume.id;
-    if (volume.no_snapshots) visit_inode(s, volume.id);
+    if (volume.no_snapshots || hides_entries(s, volume.id)) visit_inode(s, volume.id);
     return true;
 }
 

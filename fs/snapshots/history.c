@@ -6,9 +6,12 @@
 #include "fs/data/extent.h"
 #include "fs/snapshots/hidden.h"
 #include "fs/data/payload.h"
+#include "fs/snapshots/omitted.h"
 
 /* A saved key ends with a zero byte and a big-endian id. Names contain no zero byte, so saved keys keep their order. */
 enum { ID_BYTES = 4, SUFFIX_BYTES = 1 + ID_BYTES };
+/* The value is a byte of these flags, the u64 volume and the old value. Without any flag, it is empty. */
+enum { SAVED_PRESENT = 1, SAVED_VOLUME = 2 };
 
 bool fs__history_covers(struct slice key)
 {
@@ -31,10 +34,14 @@ bool fs__saved_row(const struct omap_iter *it, struct saved_row *out)
     if (!it->valid) return false;
     struct slice key = omap_iter_key(it), value = omap_iter_value(it);
     if (key.p[0] != ROW_SAVED || key.n <= 1 + SUFFIX_BYTES || key.p[key.n - SUFFIX_BYTES] != 0) return false;
+    const uint8_t flags = value.n ? value.p[0] : 0;
+    const size_t header = flags & SAVED_VOLUME ? 1 + sizeof out->volume : value.n > 0;
+    if (value.n < header) return false;
     *out = (struct saved_row){.key = slice_sub(key, 1, key.n - 1 - SUFFIX_BYTES),
-                              .value = value.n ? slice_sub(value, 1, value.n - 1) : value,
+                              .value = header ? slice_sub(value, header, value.n - header) : value,
+                              .volume = flags & SAVED_VOLUME ? load_u64(value.p + 1) : 0,
                               .id = __builtin_bswap32(load_u32(key.p + key.n - ID_BYTES)),
-                              .present = value.n > 0};
+                              .present = flags & SAVED_PRESENT};
     return fs__history_covers(out->key);
 }
 
@@ -62,31 +69,38 @@ static bool needs_saving(void *ctx, struct slice key)
 }
 
 /* Returns the id of the newest snapshot that can show a row which needs saving, or 0. */
-static uint32_t newest_showing(const struct fs *fs, struct slice key)
+static uint32_t newest_showing(const struct fs *fs, struct slice key, uint64_t volume)
 {
     struct fs_snapshot snapshot;
     uint32_t bound = fs__hidden_from(fs, key);
-    if (bound > fs->newest.id) return fs->newest.id;
-    return fs__snapshot_at_most(fs, bound - 1, &snapshot) && fs__key_get_id(key) < snapshot.next_ino ? snapshot.id : 0;
+    if (bound > fs->newest.id && !volume) return fs->newest.id;
+    if (!fs__snapshot_showing(fs, bound - 1, volume, &snapshot)) return 0;
+    return fs__key_get_id(key) < snapshot.next_ino ? snapshot.id : 0;
+}
+
+static void put_saved(struct omap *map, struct slice key, uint32_t id, uint64_t volume, const struct slice *value)
+{
+    struct saved_key k;
+    struct buf row = {0};
+    if (value || volume) put_u8(&row, (value ? SAVED_PRESENT : 0) | (volume ? SAVED_VOLUME : 0));
+    if (volume) put_u64(&row, volume);
+    if (value) put_bytes(&row, *value);
+    omap_put(map, fs__saved_key(&k, key, id), buf_slice(&row));
+    buf_free(&row);
 }
 
 void fs__saved_put(struct omap *map, struct slice key, uint32_t id, const struct slice *value)
 {
-    struct saved_key k;
-    struct buf row = {0};
-    if (value) {
-        put_u8(&row, 1);
-        put_bytes(&row, *value);
-    }
-    omap_put(map, fs__saved_key(&k, key, id), buf_slice(&row));
-    buf_free(&row);
+    struct saved_row old;
+    check(fs__saved_find(map, key, id, &old) && old.id == id);
+    put_saved(map, key, id, old.volume, value);
 }
 
 static void save(struct fs *fs, struct slice key, const struct slice *value, uint32_t id)
 {
     struct extent e;
     bool refers = value && has_payload(fs, key, *value, &e);
-    fs__saved_put(fs->map, key, id, value);
+    put_saved(fs->map, key, id, fs__omitted_with(fs, key), value);
     if (refers) fs__payload_adjust(fs, e.loc, fs__extent_stored(&e), REFERENCE_SAVED);
     fs->freed++;
 }
@@ -97,7 +111,7 @@ static void before_change(void *ctx, struct slice key, const struct slice *repla
     struct saved_key k;
     struct saved_row saved, later;
     struct slice current;
-    uint32_t id = newest_showing(fs, key);
+    uint32_t id = newest_showing(fs, key, fs__omitted_with(fs, key));
     if (id == 0) return;
     if (fs__saved_find(fs->map, key, id, &saved)) {
         /* A name that comes and goes between two snapshots must leave nothing behind. */
@@ -119,7 +133,8 @@ void fs__history_attach(struct fs *fs)
 uint32_t fs__history_showing(const struct fs *fs, struct slice key)
 {
     struct saved_row saved;
-    uint32_t id = fs->newest.id && needs_saving((void *)fs, key) ? newest_showing(fs, key) : 0;
+    if (!fs->newest.id || !needs_saving((void *)fs, key)) return 0;
+    uint32_t id = newest_showing(fs, key, fs__omitted_with(fs, key));
     return id && !fs__saved_find(fs->map, key, id, &saved) ? id : 0;
 }
 
@@ -139,7 +154,8 @@ static bool is_needed(const struct fs *fs, const struct omap_iter *it, const str
     struct saved_row other;
     struct fs_snapshot snapshot;
     struct slice current;
-    if (!fs__snapshot_at_most(fs, row->id, &snapshot) || fs__key_get_id(row->key) >= snapshot.next_ino) return false;
+    if (!fs__snapshot_showing(fs, row->id, row->volume, &snapshot)) return false;
+    if (fs__key_get_id(row->key) >= snapshot.next_ino) return false;
     omap_prev(&back);
     if (fs__saved_row(&back, &other) && slice_eq(other.key, row->key) && other.id >= snapshot.id) return false;
     return row->present || fs__saved_find(fs->map, row->key, row->id + 1, &other) ||

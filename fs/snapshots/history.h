@@ -4,7 +4,7 @@
  * snapshot's id. Snapshot s therefore sees the key's first saved row with an id of at least s, or else the current row.
  * Rows of inodes that are newer than a snapshot are invisible to it and need no saving, and neither do those of
  * fs/snapshots/hidden.h. A saved extent holds its own payload reference, so that checkpoints, compaction and repair
- * treat its data like any other. */
+ * treat its data like any other. For a row of a volume, the snapshots that omit it do not count (omitted.h). */
 #ifndef QFS_FS_HISTORY_H
 #define QFS_FS_HISTORY_H
 
@@ -18,6 +18,7 @@ struct saved_key {
 
 struct saved_row {
     struct slice key, value;
+    uint64_t volume; /* If it is not 0, the snapshots that omit this volume do not need the row. */
     uint32_t id;
     bool present; /* false: the row did not exist */
 };
@@ -30,7 +31,7 @@ struct snapshot_state {
     struct saved_key cursor; /* the pass continues at this key */
 };
 
-/* snapshot.c */
+/* snapshot.c and record.c */
 void fs__snapshot_state_get(const struct omap *map, struct snapshot_state *out);
 void fs__snapshot_state_put(struct omap *map, const struct snapshot_state *state);
 /* Finds the newest snapshot whose id is at most `id`. */
@@ -44,7 +45,7 @@ struct slice fs__saved_key(struct saved_key *k, struct slice key, uint32_t id);
 bool fs__saved_row(const struct omap_iter *it, struct saved_row *out);
 /* Finds the first saved row of `key` whose id is at least `id`. */
 bool fs__saved_find(const struct omap *map, struct slice key, uint32_t id, struct saved_row *out);
-/* Stores a saved row without changing any reference. `value` is NULL for a row that did not exist. */
+/* Replaces the value of a saved row without changing any reference. */
 void fs__saved_put(struct omap *map, struct slice key, uint32_t id, const struct slice *value);
 /* Loads an inode as it is in that snapshot. Returns false if it is missing. */
 struct inode;

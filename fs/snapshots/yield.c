@@ -5,6 +5,7 @@
 #include "fs/snapshots/history.h"
 #include "fs/data/payload.h"
 #include "fs/accounts/quota.h"
+#include "fs/snapshots/omitted.h"
 
 enum { STEP_ROWS = 2048, STEP_ROWS_BY_ACCOUNT = 512 };
 
@@ -30,6 +31,10 @@ struct fs_yield {
     /* Only a survey by account has the rest. */
     struct omap *files;    /* the number that a file's extents are found by, to its inode if that differs */
     struct omap *retained; /* an account to its bytes */
+    struct {
+        uint64_t volume;
+        uint32_t from, found;
+    } showing; /* the last result of first_showing() */
 };
 
 struct fs_yield *fs_yield_new(const struct fs *fs, uint64_t pinned)
@@ -149,6 +154,16 @@ static uint32_t first_after(const struct fs_yield *survey, uint32_t id, uint64_t
     return lo;
 }
 
+/* Returns the position of the first member from `from` on that shows the volume. */
+static uint32_t first_showing(struct fs_yield *survey, const struct fs *fs, uint64_t volume, uint32_t from)
+{
+    uint32_t at = survey->showing.volume == volume && survey->showing.from == from ? survey->showing.found : from;
+    while (at < survey->count && fs_snapshot_omits(fs->map, survey->members[at].id, volume)) at++;
+    survey->showing.volume = volume;
+    survey->showing.from = from;
+    return survey->showing.found = at;
+}
+
 struct reference {
     struct fs_yield *survey;
     struct extent extent;
@@ -191,6 +206,11 @@ static void examine_row(struct fs_yield *survey, const struct fs *fs, const stru
     bool has_previous = fs__saved_row(&back, &previous) && slice_eq(previous.key, row->key);
     uint32_t end = first_after(survey, row->id, 0);
     r.first = first_after(survey, has_previous ? previous.id : 0, fs__key_get_id(row->key));
+    if (row->volume) {
+        struct fs_snapshot last;
+        r.first = first_showing(survey, fs, row->volume, r.first);
+        end = fs__snapshot_showing(fs, row->id, row->volume, &last) ? first_after(survey, last.id, 0) : 0;
+    }
     r.last = end - 1;
     if (r.first < end && r.extent.loc.index > survey->pinned)
         fs__payload_runs(fs->map, r.extent.loc, fs__extent_stored(&r.extent), attribute_run, &r);

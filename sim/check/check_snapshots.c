@@ -7,6 +7,7 @@
 #include "fs/snapshots/hidden.h"
 #include "fs/snapshots/history.h"
 #include "fs/inode.h"
+#include "fs/snapshots/omitted.h"
 #include "sim/check/check_log.h"
 #include "sim/check/witness.h"
 
@@ -41,12 +42,30 @@ static bool is_moved(const struct witness *w, const struct omap_iter *seen, cons
            slice_eq(stored_bytes(w, &now), stored_bytes(w, &then));
 }
 
+/* This finds the volume from the inodes alone, and not from the rows by which the filesystem remembers it. */
+static bool is_omitted(const struct oracle *oracle, struct slice key)
+{
+    const struct fs past = {.map = oracle->root};
+    const uint64_t id = fs__key_get_id(key);
+    struct inode n;
+    if (fs_snapshot_is_whole(oracle->root, oracle->id)) return false;
+    uint64_t volume = fs_volume_of(&past, id);
+    if (volume == id && key.p[0] != ROW_ENTRY) return false;
+    bool is_data = key.p[0] == ROW_EXTENT || key.p[0] == ROW_DISCARD;
+    if (fs__inode_get(oracle->root, id, &n) == 0) return fs_snapshot_omits(oracle->root, oracle->id, volume);
+    for (uint64_t ino = fs_next_inode(&past, 0); is_data && ino; ino = fs_next_inode(&past, ino + 1))
+        if (fs__inode_get(oracle->root, ino, &n) == 0 && n.contents == id)
+            return fs_snapshot_omits(oracle->root, oracle->id, n.volume);
+    return true; /* The number had been reserved, and may have been used in an omitted volume since. */
+}
+
 /* No path of the snapshot leads to these rows, so it need not keep them. */
 static bool is_hidden(const struct oracle *oracle, struct slice key)
 {
     struct inode n;
     if (key.p[0] == ROW_INODE && fs__inode_get(oracle->root, fs__key_get_id(key), &n) == 0 && n.a.nlink == 0)
         return true;
+    if (is_omitted(oracle, key)) return true;
     return fs__hidden_from(&(struct fs){.map = oracle->root, .level = LEVEL_0_4}, key) <= oracle->id;
 }
 
@@ -148,7 +167,7 @@ static bool is_accounting(struct slice key)
 static bool is_unaffected(struct slice key)
 {
     static const char kinds[] = {ROW_SNAPSHOT, ROW_SAVED, ROW_SNAPSHOT_NAME};
-    return !memchr(kinds, key.p[0], sizeof kinds) && !is_accounting(key);
+    return !memchr(kinds, key.p[0], sizeof kinds) && !fs__omitted_is_list(key) && !is_accounting(key);
 }
 
 /* Returns whether `map` is `before` without its snapshots. */

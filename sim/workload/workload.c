@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
+#include "kv/proto/unscheduled.h"
 #include "sim/check/check_history.h"
 #include "sim/codec.h"
 #include "sim/workload/feature_ops.h"
@@ -419,6 +420,13 @@ static void volume_operation(struct client *c, struct call *call, struct kv_op *
     unsigned what = (unsigned)prng_below(&l->rng, 100);
     if (what < 50) {
         *op = kv_op_volume_create(FS_ROOT_INO, name, &settings, 0, 0);
+        if (what < 20 && !settings.no_snapshots) {
+            op->code = KV_VOLUME_CREATE_WITH;
+            op->flags = KV_UNSCHEDULED;
+        }
+    } else if (what < 60) {
+        *op = (struct kv_op){.code = KV_QUOTA_SET, .ino = any_dir(l)};
+        *(what % 2 ? &op->flags : &op->mode) = KV_UNSCHEDULED;
     } else if (what < 80) {
         *op = (struct kv_op){.code = KV_VOLUME_SET, .ino = any_dir(l), .flags = KV_VOLUME_BYTES, .len = settings.limit.bytes};
     } else {

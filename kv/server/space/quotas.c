@@ -195,7 +195,7 @@ struct verdict {
 static bool is_always_writable(const struct verdict *v, uint64_t ino)
 {
     const struct fs *fs = &v->server->store->fs;
-    return (v->may_be_rescue && fs_is_rescued(fs, ino)) || !kv__has_scheduled_snapshots(fs, ino);
+    return (v->may_be_rescue && fs_is_rescued(fs, ino)) || !kv__has_snapshots(fs, ino);
 }
 
 static void judge_payer(void *ctx, uint64_t account, uint64_t ino)

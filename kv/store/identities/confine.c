@@ -4,6 +4,7 @@
 #include "kv/store/identities/confine.h"
 
 #include "kv/lock/rows.h"
+#include "kv/proto/unscheduled.h"
 #include "kv/store/identities/alias.h"
 #include "kv/store/leases/interrupted.h"
 #include "kv/store/snapshots/named.h"
@@ -327,9 +328,9 @@ int kv__confine(const struct kv__store *st, const struct kv__confinement *c, con
     case BACKUP:
         return op->code == KV_SNAPSHOT_DIFF ? check_diff(&k, op) : check_backup(&k, op);
     case OWN_VOLUME:
-        return op->flags & KV_VOLUME_ONLY_ONE && fs_volume_next(k.fs, op->ino, &volume) && volume.id == c->volume
-                   ? 0
-                   : -EACCES;
+        if (!(op->flags & KV_VOLUME_ONLY_ONE)) return -EACCES;
+        if (op->flags & KV_VOLUME_UNSCHEDULED) return fs_untagged(op->ino) + 1 == c->volume ? 0 : -EACCES;
+        return fs_volume_next(k.fs, op->ino, &volume) && volume.id == c->volume ? 0 : -EACCES;
     default:
         return -EACCES;
     }

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "fs/snapshots/omitted.h"
 #include "kv/store/snapshots/holds.h"
 #include "kv/store/snapshots/last_whole.h"
 #include "kv/store/leases/silent.h"
@@ -159,11 +160,31 @@ void kv__named_reveal(struct kv__store *st, uint32_t id, const char *word)
         fs_snapshot_relabel(&st->fs, id, KV_SNAPSHOT_COPY, unused_name(st, word, name));
 }
 
+static bool feeds_standbys(const struct kv__store *st)
+{
+    return st->site == KV_SITE_PRIMARY && kv__standby_next(st, &(struct kv_standby){0});
+}
+
+void kv__named_offer_whole(struct kv__store *st, uint64_t index)
+{
+    if (fs_snapshot_is_whole(st->map, st->fs.newest.id) || !feeds_standbys(st)) return;
+    if (kv__named_take(st, KV_SNAPSHOT_COPY, "whole", index) == 0) kv__named_hide(st, st->fs.newest.id);
+}
+
+/* Returns whether kv__named_offer_whole() would have to replace the snapshot. */
+static bool is_offered(const struct kv__store *st, uint32_t id)
+{
+    uint32_t previous = 0;
+    if (st->level < LEVEL_0_12 || id != st->fs.newest.id || !feeds_standbys(st)) return false;
+    for (struct fs_snapshot s = {0}; fs_snapshot_next(&st->fs, s.id, &s) && s.id < id;) previous = s.id;
+    return !fs_snapshot_is_whole(st->map, previous);
+}
+
 void kv__named_prune_hidden(struct kv__store *st)
 {
     const struct fs_snapshot start = {.name = slice_str(KV_HIDDEN_PREFIX)};
     for (struct fs_snapshot s = start; next_hidden(&st->fs, &s);)
-        if (!kv__standby_needs(st, s.id) && kv__named_delete(st, s.id) == 0) s = start;
+        if (!kv__standby_needs(st, s.id) && !is_offered(st, s.id) && kv__named_delete(st, s.id) == 0) s = start;
 }
 
 /* Without its base, a standby could have to compare all files. */
@@ -257,7 +278,11 @@ static void run_schedule(struct kv__store *st, uint64_t now_s, uint64_t index)
         snapshot.name = slice_of(name, format_name(name, kv_snapshot_kind_name(kind), row.slot[kind]));
         if (fs_snapshot_named(&st->fs, snapshot.name, &other)) continue;
         keep_newest(st, kind, row.schedule.keep[kind] - 1);
-        fs_snapshot_create(&st->fs, &snapshot);
+        if (fs_snapshot_create(&st->fs, &snapshot) == 0) fs_snapshot_omit_unscheduled(&st->fs);
+    }
+    if (st->fs.newest.id > before && !fs_snapshot_is_whole(st->map, st->fs.newest.id)) {
+        kv__named_offer_whole(st, index);
+        kv__named_prune_hidden(st);
     }
     if (kv__standby_next(st, &(struct kv_standby){0}))
         kv__origin_share(st, before, (struct kv_origin){.original = kv__snapshot_ref(&st->fs.newest)});
@@ -351,7 +376,7 @@ void kv__named_session_ends(struct kv__store *st, uint64_t session)
     if (kv__holds_remove(st->map, session)) kv__named_delete_surplus(st);
 }
 
-int kv__named_exec(struct kv__store *st, const struct kv_op *op, uint64_t index, struct kv_reply *reply)
+static int execute(struct kv__store *st, const struct kv_op *op, uint64_t index, struct kv_reply *reply)
 {
     struct fs_snapshot snapshot;
     if (st->level < kv__op_info(op->code)->level) return -EOPNOTSUPP;
@@ -377,4 +402,11 @@ int kv__named_exec(struct kv__store *st, const struct kv_op *op, uint64_t index,
         kv__named_prune_copies(st);
         return 0;
     }
+}
+
+int kv__named_exec(struct kv__store *st, const struct kv_op *op, uint64_t index, struct kv_reply *reply)
+{
+    int err = execute(st, op, index, reply);
+    kv__named_offer_whole(st, index);
+    return err;
 }

@@ -38,6 +38,8 @@ void kv__named_prune_copies(struct kv__store *st);
 void kv__named_hide(struct kv__store *st, uint32_t id);
 /* If the snapshot is hidden, it becomes a copy whose name is `word` and the time. */
 void kv__named_reveal(struct kv__store *st, uint32_t id, const char *word);
+/* A standby copies the newest snapshot. If that omits a volume, a source with standbys takes a hidden one. */
+void kv__named_offer_whole(struct kv__store *st, uint64_t index);
 /* Deletes the hidden snapshots that no transfer needs. */
 void kv__named_prune_hidden(struct kv__store *st);
 /* The count leaves out the hidden snapshots. */

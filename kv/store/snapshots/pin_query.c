@@ -6,6 +6,8 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
+#include "fs/snapshots/omitted.h"
+#include "kv/proto/unscheduled.h"
 #include "kv/store/snapshots/named.h"
 
 /* Each row of a named snapshot takes several searches, so its pages are smaller. */
@@ -14,6 +16,7 @@
 struct scan {
     const struct fs *fs;
     const struct fs *limits; /* has the volumes and the current paths; `fs` itself for a pinned tree */
+    uint32_t snapshot;       /* the id of a named one, or 0 */
     struct buf *out;
     uint32_t extents_left; /* The page ends when it has visited fs_seek_max() extents. */
     bool finished;
@@ -74,9 +77,12 @@ static void emit_volume(struct scan *s)
         snprintf(text, sizeof text, "%" PRIu64 " %" PRIu64, v.limit.bytes, v.limit.files);
     const struct kv_scan_record record = {
         .kind = KV_SCAN_XATTR, .name = slice_str(KV_SNAPSHOT_VOLUME_XATTR), .value = slice_str(text)};
-    const struct kv_scan_record excluded = {.kind = KV_SCAN_XATTR, .name = slice_str(KV_SNAPSHOT_EXCLUDED_XATTR)};
+    const bool omitted = s->snapshot && fs_snapshot_omits(s->limits->map, s->snapshot, s->attr.ino);
+    const struct kv_scan_record excluded = {.kind = KV_SCAN_XATTR,
+                                            .name = slice_str(KV_SNAPSHOT_EXCLUDED_XATTR),
+                                            .value = slice_str(omitted ? KV_EXCLUDED_BY_SCHEDULE : "")};
     kv_scan_record_encode(&record, s->out);
-    if (v.no_snapshots) kv_scan_record_encode(&excluded, s->out);
+    if (v.no_snapshots || omitted) kv_scan_record_encode(&excluded, s->out);
 }
 
 static int emit_object(struct scan *s)
@@ -175,6 +181,8 @@ static int scan_page(const struct kv__store *st, const struct fs *fs, const stru
 {
     const struct fs *limits = op->off & KV_SNAPSHOT_NAMED ? &st->fs : fs;
     struct scan s = {.fs = fs, .limits = limits, .out = out, .extents_left = fs_seek_max(fs)};
+    struct fs_snapshot named;
+    if (op->off & KV_SNAPSHOT_NAMED && kv__named_scanned(&st->fs, op, &named)) s.snapshot = named.id;
     uint64_t bytes = min_u64(op->len, fs->view ? NAMED_PAGE_MAX : KV_PAGE_MAX);
     bool any_type = op->off & (KV_SNAPSHOT_NAMED | KV_SCAN_ANY_TYPE);
     int err = op->data.n ? resume(&s, op->data) : start_at(&s, op, any_type);

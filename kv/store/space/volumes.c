@@ -2,7 +2,9 @@
 #include "kv/store/space/volumes.h"
 
 #include "fs/accounts/account.h"
+#include "fs/snapshots/omitted.h"
 #include "kv/exclusive.h"
+#include "kv/proto/unscheduled.h"
 #include "kv/store/identities/alias.h"
 #include "kv/store/entries/entry_locks.h"
 #include "kv/store/locks/exclusive.h"
@@ -19,8 +21,15 @@ static int set_limits(struct fs *fs, const struct kv_op *op)
 
 static int set_account(struct fs *fs, const struct kv_op *op)
 {
-    const struct fs_limits limit = {.given = op->flags, .bytes = op->len, .files = op->off, .retained = op->off2};
-    return fs_account_set(fs, op->ino, op->mode, &limit);
+    const uint32_t option = fs->level >= LEVEL_0_12 ? KV_UNSCHEDULED : 0;
+    const struct fs_limits limit = {
+        .given = op->flags & ~option, .bytes = op->len, .files = op->off, .retained = op->off2};
+    const bool had = fs_volume_is_unscheduled(fs, op->ino), changes = (op->flags | op->mode) & option;
+    int err = changes ? fs_volume_set_unscheduled(fs, op->ino, op->flags & option) : 0;
+    if (err) return err;
+    err = fs_account_set(fs, op->ino, op->mode & ~option, &limit);
+    if (err && changes) fs_volume_set_unscheduled(fs, op->ino, had);
+    return err;
 }
 
 static int create(struct fs *fs, const struct fs_ctx *ctx, const struct kv_op *op, struct fs_attr *root)
@@ -29,9 +38,11 @@ static int create(struct fs *fs, const struct fs_ctx *ctx, const struct kv_op *o
     const struct fs_volume settings = {.limit = {.bytes = op->len, .files = op->off},
                                        .no_snapshots = op->flags & KV_VOLUME_NO_SNAPSHOTS,
                                        .predecessor = fs_volume_get(fs, op->ino2, &other) ? 0 : op->ino2};
-    if (op->flags & ~(uint32_t)KV_VOLUME_NO_SNAPSHOTS) return -EINVAL;
+    const bool unscheduled = fs->level >= LEVEL_0_12 && op->flags == KV_UNSCHEDULED;
+    if (op->flags & ~(uint32_t)KV_VOLUME_NO_SNAPSHOTS && !unscheduled) return -EINVAL;
     int err = fs_volume_create(fs, ctx, op->ino, op->name, &settings, root);
     if (!err) kv__alias_add(fs, root->ino);
+    if (!err && unscheduled) check(fs_volume_set_unscheduled(fs, root->ino, true) == 0);
     return err;
 }
 
@@ -55,10 +66,22 @@ int kv__volumes_exec(struct kv__store *st, const struct fs_ctx *ctx, const struc
     return op->code == KV_VOLUME_DELETE ? remove_volume(st, ctx, op) : create(&st->fs, ctx, op, &reply->attr);
 }
 
+static int list_unscheduled(const struct fs *fs, const struct kv_op *op, struct kv__result *res)
+{
+    struct fs_snapshot snapshot = {0};
+    uint64_t id = fs_untagged(op->ino), last = op->flags & KV_VOLUME_ONLY_ONE ? id + 1 : UINT64_MAX;
+    if (fs_tag_of(op->ino) && !fs_snapshot_tagged(fs, op->ino, &snapshot)) return -ESTALE;
+    while ((id = snapshot.id ? fs_omitted_next(fs->map, snapshot.id, id) : fs_unscheduled_next(fs, id)) && id <= last)
+        put_u64(&res->data, id);
+    res->reply.data = buf_slice(&res->data);
+    return 0;
+}
+
 int kv__volumes_list(const struct kv__store *st, const struct kv_op *op, struct kv__result *res)
 {
     struct kv_volume entry = {.volume.id = op->ino};
     struct buf key = {0};
+    if (op->flags & KV_VOLUME_UNSCHEDULED) return list_unscheduled(&st->fs, op, res);
     if (op->flags & KV_VOLUME_HOLDERS) return kv__exclusive_list(st, op, res);
     if (kv__exclusive_hides(st, op)) return QE_VERSION;
     while (res->data.n < KV_PAGE_MAX / 32 && fs_volume_next(&st->fs, entry.volume.id, &entry.volume)) {
@@ -82,10 +105,15 @@ void kv__volume_statfs(const struct fs *fs, uint64_t ino, struct kv_statfs *numb
     numbers->limit = v.limit;
 }
 
-bool kv__has_scheduled_snapshots(const struct fs *fs, uint64_t ino)
+bool kv__has_snapshots(const struct fs *fs, uint64_t ino)
 {
     struct fs_volume v;
     return !fs_volume_get(fs, fs_volume_of(fs, fs_untagged(ino)), &v) || !v.no_snapshots;
+}
+
+bool kv__has_scheduled_snapshots(const struct fs *fs, uint64_t ino)
+{
+    return kv__has_snapshots(fs, ino) && !fs_volume_is_unscheduled(fs, fs_volume_of(fs, fs_untagged(ino)));
 }
 
 bool kv__volume_nearly_full(const struct fs *fs, uint64_t id)

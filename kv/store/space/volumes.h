@@ -9,7 +9,8 @@ int kv__volumes_exec(struct kv__store *st, const struct fs_ctx *ctx, const struc
 int kv__volumes_list(const struct kv__store *st, const struct kv_op *op, struct kv__result *res);
 /* Replaces the cluster's numbers by those of the inode's volume, if it is in one. */
 void kv__volume_statfs(const struct fs *fs, uint64_t ino, struct kv_statfs *numbers);
-/* Returns whether scheduled snapshots include the inode's volume. Inodes outside any volume are included. */
+/* These return whether any snapshots, or the next scheduled ones, include the inode. */
+bool kv__has_snapshots(const struct fs *fs, uint64_t ino);
 bool kv__has_scheduled_snapshots(const struct fs *fs, uint64_t ino);
 
 /* A streamed change is never refused, so a volume has no exclusive leases while the uncommitted changes of one holder

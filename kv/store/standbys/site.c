@@ -1,6 +1,8 @@
 /* site.c - see site.h. */
 #include "kv/store/standbys/site.h"
 
+#include "fs/snapshots/omitted.h"
+
 enum { PREFIX_BYTES = 2, NUMBERED_BYTES = PREFIX_BYTES + sizeof(uint64_t) };
 
 static struct slice numbered_key(uint8_t key[NUMBERED_BYTES], enum kv__site_row row, uint64_t number)
@@ -212,7 +214,7 @@ void kv__origin_share(struct kv__store *st, uint32_t after, struct kv_origin ori
 {
     for (struct fs_snapshot s = {.id = after}; origin.original.id && fs_snapshot_next(&st->fs, s.id, &s);) {
         origin.snapshot = kv__snapshot_ref(&s);
-        kv__origin_save(st, origin);
+        if (fs_snapshot_is_whole(st->map, s.id)) kv__origin_save(st, origin);
     }
 }
 

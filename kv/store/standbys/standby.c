@@ -242,8 +242,11 @@ int kv__standby_exec(struct kv__store *st, const struct kv_op *op, struct fs_loc
     /* A base from 0.6.0 has its origin only in the state, which is about to change. */
     if (op->code != KV_STANDBY_IMPORT) kv__origin_save(st, kv__origin_of(st, kv__site_state(st).base));
     if (op->code == KV_STANDBY_ADD || op->code == KV_STANDBY_REMOVE || op->code == KV_STANDBY_REPORT ||
-        op->code == KV_STANDBY_PAIR)
-        return kv__standby_list_exec(st, op, reply);
+        op->code == KV_STANDBY_PAIR) {
+        int err = kv__standby_list_exec(st, op, reply);
+        kv__named_offer_whole(st, loc.index);
+        return err;
+    }
     if (op->code == KV_STANDBY_DEMOTE || op->code == KV_STANDBY_FOLLOW) {
         kv__pins_session_ends(st, st->cur.id); /* This ends the session's SNAPSHOT_PREPARE. */
         buf_clear(&st->draft);

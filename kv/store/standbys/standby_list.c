@@ -1,4 +1,5 @@
 /* standby_list.c - what a source records about its standbys. See standby.h. */
+#include "fs/snapshots/omitted.h"
 #include "kv/store/snapshots/named.h"
 #include "kv/store/identities/ownership.h"
 #include "kv/store/standbys/standby.h"
@@ -67,6 +68,7 @@ static int report(struct kv__store *st, struct kv_standby *standby, struct slice
     int64_t origin_time = progress->origin.time, reported_as_of = progress->as_of;
     if (!kv__snapshot_exists(&st->fs, progress->origin)) progress->origin = (struct kv_snapshot_ref){0};
     if (!kv__snapshot_exists(&st->fs, progress->target)) progress->target = (struct kv_snapshot_ref){0};
+    if (!fs_snapshot_is_whole(st->map, progress->target.id)) progress->target = (struct kv_snapshot_ref){0};
     progress->as_of = progress->origin.id ? progress->origin.time : as_of;
     *has = (progress->origin.id ? KV_HAS_ORIGIN : 0) | (progress->target.id ? KV_HAS_TARGET : 0);
     if (st->level >= LEVEL_0_7) note_contact(st, standby, reported_as_of);

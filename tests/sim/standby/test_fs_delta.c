@@ -11,8 +11,11 @@
 #include "fs/accounts/account.h"
 #include "fs/snapshots/delta_walk.h"
 #include "fs/snapshots/hidden.h"
+#include "fs/snapshots/omitted.h"
+#include "kv/proto/unscheduled.h"
 #include "kv/store/snapshots/named.h"
 #include "kv/store/query.h"
+#include "kv/store/space/volumes.h"
 #include "kv/store/store.h"
 #include "tests/sim/standby/tree.h"
 
@@ -69,6 +72,13 @@ static uint32_t take(struct site *s)
     return s->fs->newest.id;
 }
 
+static uint32_t take_scheduled(struct site *s)
+{
+    uint32_t id = take(s);
+    fs_snapshot_omit_unscheduled(s->fs);
+    return id;
+}
+
 static uint64_t digest(struct site *s, uint32_t snapshot) { return tree_digest(s->fs, snapshot, read_log, s); }
 
 /* A busy entry discards extents instead of freeing them, and moves contents to other numbers. */
@@ -86,7 +96,7 @@ static void mutate(struct site *s, struct prng *rng, uint64_t changes)
         pretend_load(s, rng);
         change(s, tree_draw_change(s->fs, rng));
         if (prng_chance(rng, 2)) fs_sweep(s->fs);
-        if (prng_chance(rng, 1)) take(s);
+        if (prng_chance(rng, 1)) take_scheduled(s);
     }
 }
 
@@ -169,7 +179,7 @@ struct trial {
 
 static void remember(struct trial *t, struct site *s)
 {
-    uint32_t id = take(s);
+    uint32_t id = t->remembered % 3 ? take(s) : take_scheduled(s);
     t->history[t->remembered++] = (struct remembered){s, id, digest(s, id)};
 }
 
@@ -320,6 +330,63 @@ static uint64_t fill_volume(struct site *s, uint32_t flags)
     return root;
 }
 
+/* After `recover`, the source can use the number of a directory again, inside a volume. */
+static void no_import_changes_a_scheduled_snapshot(void **state)
+{
+    struct site a = site_new(), b = site_new();
+    const struct kv_op create = {
+        .code = KV_VOLUME_CREATE_WITH, .ino = FS_ROOT_INO, .name = slice_str("v"), .flags = KV_UNSCHEDULED};
+    struct kv_op make = {.code = KV_MKNOD, .name = slice_str("d"), .mode = S_IFDIR | S_IRWXU};
+    make.ino = change(&a, create).attr.ino;
+    assert_int_equal(change(&b, create).attr.ino, make.ino);
+    uint64_t reused = change(&a, make).attr.ino;
+    change(&a, (struct kv_op){.code = KV_PUT, .name = slice_str("v/d/f"), .data = slice_str("text")});
+    make.ino = FS_ROOT_INO;
+    assert_int_equal(change(&b, make).attr.ino, reused);
+    uint32_t scheduled = take_scheduled(&b);
+    uint64_t before = digest(&b, scheduled);
+    transfer(&b, 0, &a, (struct fs_delta){.to = take(&a)}, NULL, UINT64_MAX);
+    assert_int_equal(fs_volume_of(b.fs, reused), fs_volume_of(a.fs, reused));
+    assert_int_equal(digest(&b, scheduled), before);
+    site_free(&a);
+    site_free(&b);
+}
+
+static void note_whole_tree(void *found, const struct fs_path_change *change)
+{
+    *(bool *)found |= change->below && slice_eq(change->path, slice_str("v"));
+}
+
+static void an_increment_after_a_scheduled_snapshot_has_the_omitted_volume(void **state)
+{
+    struct site s = site_new();
+    bool found = false;
+    change(&s, (struct kv_op){
+                   .code = KV_VOLUME_CREATE_WITH, .ino = FS_ROOT_INO, .name = slice_str("v"), .flags = KV_UNSCHEDULED});
+    change(&s, (struct kv_op){.code = KV_PUT, .name = slice_str("v/f"), .data = slice_str("unchanged")});
+    struct fs_path_delta delta = {
+        .from = take_scheduled(&s), .start = FS_ROOT_INO, .report = note_whole_tree, .ctx = &found};
+    delta.to = take(&s);
+    while (delta.pass < FS_PATH_PASSES) assert_int_equal(fs_path_delta_page(s.fs, &delta), 0);
+    assert_true(found);
+    assert_false(kv__has_scheduled_snapshots(s.fs, fs_volume_at(s.fs, slice_str("v"))));
+    site_free(&s);
+}
+
+static void an_earlier_level_refuses_to_omit_a_volume(void **state)
+{
+    struct site s = site_new();
+    struct kv_op create = {.code = KV_VOLUME_CREATE_WITH, .ino = FS_ROOT_INO, .name = slice_str("v")};
+    s.store->level = s.fs->level = LEVEL_0_11;
+    uint64_t root = change(&s, create).attr.ino;
+    assert_int_equal(change(&s, (struct kv_op){.code = KV_QUOTA_SET, .ino = root, .flags = KV_UNSCHEDULED}).status,
+                     -EINVAL);
+    create.name = slice_str("w");
+    create.flags = KV_UNSCHEDULED;
+    assert_int_equal(change(&s, create).status, -EINVAL);
+    site_free(&s);
+}
+
 /* A former source has deleted the volume after its last copy. */
 static void a_returning_volume_stays_without_snapshots(void **state)
 {
@@ -410,6 +477,9 @@ int main(void)
     const struct CMUnitTest tests[] = {cmocka_unit_test(every_copy_equals_its_origin),
                                        cmocka_unit_test(large_objects_span_pages),
                                        cmocka_unit_test(no_record_hides_an_old_volume),
+                                       cmocka_unit_test(no_import_changes_a_scheduled_snapshot),
+                                       cmocka_unit_test(an_increment_after_a_scheduled_snapshot_has_the_omitted_volume),
+                                       cmocka_unit_test(an_earlier_level_refuses_to_omit_a_volume),
                                        cmocka_unit_test(a_returning_volume_stays_without_snapshots),
                                        cmocka_unit_test(a_volume_gets_snapshots_if_the_source_has_them),
                                        cmocka_unit_test(a_standby_charges_the_same_owners_for_links)};

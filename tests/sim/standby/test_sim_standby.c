@@ -9,6 +9,8 @@
 #include <cmocka.h>
 
 #include "fs/accounts/quota.h"
+#include "fs/snapshots/omitted.h"
+#include "kv/proto/unscheduled.h"
 #include "kv/server/data/defrag.h"
 #include "kv/server/server.h"
 #include "kv/store/cluster/eras.h"
@@ -617,6 +619,57 @@ static void test_undeleted_data_is_neither_sent_nor_stored_again(void **state)
     pair_stop(&p);
 }
 
+static bool shows(struct place *place, uint32_t snapshot, uint64_t ino)
+{
+    assert_true(has_snapshot(place, snapshot));
+    return place_ask(place, (struct kv_op){.code = KV_GETATTR, .ino = ino | fs_snapshot_tag(snapshot)}) == 0;
+}
+
+static void test_a_standby_gets_the_volumes_that_the_schedule_omits(void **state)
+{
+    struct pair p;
+    start_lone_nodes(&p, 0, 0);
+    const struct kv_op create = {
+        .code = KV_VOLUME_CREATE_WITH, .ino = FS_ROOT_INO, .name = slice_str("db"), .flags = KV_UNSCHEDULED};
+    assert_int_equal(place_ask(p.source, create), 0);
+    write_file(&p, "db/table", 1);
+    const uint64_t volume = inode_of(p.source, "db"), table = inode_of(p.source, "db/table");
+    schedule(p.standby, (struct kv_schedule){.keep[KV_SNAPSHOT_DAILY] = 9});
+    schedule(p.source, (struct kv_schedule){.every_s = 60, .keep[KV_SNAPSHOT_EVERY] = 9});
+    for (unsigned round = 0; round < 3; round++) {
+        uint8_t page[4 * KIB];
+        memset(page, (int)round, sizeof page);
+        const struct kv_op write = {.code = KV_WRITE, .ino = table, .data = slice_of(page, sizeof page)};
+        assert_int_equal(place_ask(p.source, write), 0);
+        standby_sleep(&p.source->user, 61 * NS_PER_S);
+        const uint64_t fetched = p.link.fetched_bytes;
+        pair_sync(&p);
+        assert_true(shows(p.standby, place_status(p.standby).state.base.id, table));
+        assert_int_equal(p.link.fetched_bytes - fetched, round ? sizeof page : MIB64);
+        standby_sleep(&p.source->user, NS_PER_S); /* for the sweep */
+        assert_int_equal(fs_snapshot_totals(place_fs(p.source)).retained, 0);
+    }
+    assert_false(shows(p.source, 1, table));
+    assert_false(shows(p.standby, 1, table));
+    assert_int_equal(differences(&p), 0);
+
+    /* Neither site may take a snapshot that lacks the volume for a common base. */
+    place_destroy_snapshot(p.source, place_status(p.standby).state.progress.origin.id);
+    pair_sync(&p);
+    assert_true(shows(p.standby, place_status(p.standby).state.base.id, table));
+    const struct kv_snapshot_ref copied = p.checked;
+    for (struct fs_snapshot s = {0}; fs_snapshot_next(place_fs(p.source), s.id, &s) && s.id < copied.id;)
+        assert_int_equal(kv__origin_of(p.source->cluster->servers[0].kv->store, kv__snapshot_ref(&s)).original.id,
+                         s.id);
+
+    assert_true(fs_volume_is_unscheduled(place_fs(p.standby), volume));
+    assert_int_equal(place_ask(p.source, (struct kv_op){.code = KV_QUOTA_SET, .ino = volume, .mode = KV_UNSCHEDULED}),
+                     0);
+    copy_now(&p);
+    assert_false(fs_volume_is_unscheduled(place_fs(p.standby), volume));
+    pair_stop(&p);
+}
+
 static void test_a_lone_standby_stores_file_data_once(void **state)
 {
     enum { SIZE = 16 };
@@ -1036,6 +1089,7 @@ int main(void)
         cmocka_unit_test(test_a_deleted_base_is_hidden_until_it_is_replaced_or_space_is_short),
         cmocka_unit_test(test_an_older_common_snapshot_does_not_take_the_standby_back),
         cmocka_unit_test(test_undeleted_data_is_neither_sent_nor_stored_again),
+        cmocka_unit_test(test_a_standby_gets_the_volumes_that_the_schedule_omits),
         cmocka_unit_test(test_a_lone_standby_stores_file_data_once),
         cmocka_unit_test(test_a_witness_of_a_standby_needs_no_file_data),
         cmocka_unit_test(test_a_slow_transfer_switches_only_to_a_cheaper_target),

@@ -1,6 +1,7 @@
 /* tree.c - see tree.h. */
 #include "tests/sim/standby/tree.h"
 #include "sim/codec.h"
+#include "kv/proto/unscheduled.h"
 
 #include <linux/falloc.h>
 #include <stdio.h>
@@ -100,7 +101,7 @@ static struct kv_op draw_volume_change(const struct fs *fs, struct prng *rng)
     op.ino = draw_inode(fs, rng, S_IFDIR);
     op.name = draw_name(rng);
     op.off = prng_below(rng, SPAN);
-    op.flags = ONE_OF(rng, 0, KV_VOLUME_NO_SNAPSHOTS);
+    op.flags = ONE_OF(rng, 0, KV_VOLUME_NO_SNAPSHOTS, KV_UNSCHEDULED);
     return op;
 }
 

@@ -6,7 +6,9 @@
 
 #include "fs/data/abandoned.h"
 #include "fs/data/discard.h"
+#include "fs/data/users.h"
 #include "fs/snapshots/history.h"
+#include "fs/snapshots/omitted.h"
 #include "fs/snapshots/yield.h"
 
 enum { KEPT_MAX = 6, SEEDS = 40, STEPS = 400, NAMES = 6, DATA_MAX = 900, MOUNT = 7, FILE_BYTES = 1000 };
@@ -570,6 +572,149 @@ static void test_only_snapshots_that_free_enough_are_chosen(void **state)
     world_free(w);
 }
 
+/* ---- volumes without scheduled snapshots ---- */
+
+static uint32_t take_scheduled(struct world *w, const char *name)
+{
+    uint32_t id = take(w, name);
+    fs_snapshot_omit_unscheduled(&w->fs);
+    return id;
+}
+
+static uint64_t make_database(struct world *w, const char *name)
+{
+    uint64_t root = make_volume(w, FS_ROOT_INO, name, (struct fs_volume){0});
+    assert_int_equal(fs_volume_set_unscheduled(&w->fs, root, true), 0);
+    return root;
+}
+
+static void rewrite(struct world *w, uint64_t file)
+{
+    static const uint8_t data[FILE_BYTES];
+    w->fs.freed = 0;
+    assert_int_equal(world_write(w, file, 0, data, FILE_BYTES), 0);
+}
+
+static uint32_t all_bytes(void *ctx, struct fs_loc loc, uint32_t len) { return len; }
+static void ignore_file(void *ctx, uint64_t ino, uint64_t bytes) {}
+static void note_user(void *ids, const struct fs_snapshot *snapshot) { *(unsigned *)ids |= 1U << snapshot->id; }
+
+/* Returns a bit for each snapshot that a report of loss would name if all data were lost. */
+static unsigned snapshots_with_data(const struct world *w)
+{
+    unsigned ids = 0;
+    struct buf position = {0};
+    const struct fs_search search = {&ids, all_bytes, ignore_file, note_user};
+    while (fs_users_step(&w->fs, &search, &position, UINT32_MAX) == 0) continue;
+    buf_free(&position);
+    return ids;
+}
+
+static void test_only_manual_snapshots_retain_an_unscheduled_volume(void **state)
+{
+    struct world *w = start();
+    world_log(w, S("A real log has no entry 0."));
+    uint64_t root = make_database(w, "db"), file = fragmented(w, root, "f", 40);
+    truncate_lazily(w, file, 0); /* Its extents are found by another number from now on. */
+    sweep(w);
+    rewrite(w, file);
+    uint32_t first = take_scheduled(w, "1");
+    rewrite(w, file);
+    assert_int_equal(retained(w), 0);
+    uint32_t manual = take(w, "2"), last = take_scheduled(w, "3");
+    assert_int_equal(snapshots_with_data(w), 1U << manual);
+    rewrite(w, file);
+    rewrite(w, file);
+    assert_int_equal(retained(w), FILE_BYTES);
+    assert_int_equal(chosen(w, 1, 0, 0), manual);
+    assert_int_equal(snapshots_with_data(w), 1U << manual);
+    remove_file(w, root, "f");
+    assert_int_equal(fs_volume_delete(&w->fs, &w->ctx, FS_ROOT_INO, S("db")), 0);
+    expect_names(w, first, root, "");
+    expect_names(w, manual, root, "f");
+    expect_names(w, last, root, "");
+    assert_int_equal(attributes_in(w, first, file), -ENOENT);
+    world_check(w);
+    drop(w, manual);
+    assert_int_equal(w->live_bytes, 0);
+    world_check(w);
+    world_free(w);
+}
+
+static void test_a_snapshot_keeps_what_it_had_when_the_option_changes(void **state)
+{
+    struct world *w = start();
+    uint64_t root = make_volume(w, FS_ROOT_INO, "db", (struct fs_volume){0});
+    filled(w, root, "a", FILE_BYTES);
+    uint32_t before = take_scheduled(w, "before");
+    assert_int_equal(fs_volume_set_unscheduled(&w->fs, root, true), 0);
+    filled(w, root, "b", FILE_BYTES);
+    uint32_t during = take_scheduled(w, "during");
+    assert_int_equal(fs_volume_set_unscheduled(&w->fs, root, false), 0);
+    remove_file(w, root, "a");
+    uint32_t after = take_scheduled(w, "after");
+    remove_file(w, root, "b");
+    expect_names(w, before, root, "a");
+    expect_names(w, during, root, "");
+    expect_names(w, after, root, "b");
+    uint64_t cache = make_volume(w, FS_ROOT_INO, "cache", (struct fs_volume){.no_snapshots = true});
+    assert_int_equal(fs_volume_set_unscheduled(&w->fs, cache, false), -EPERM);
+    world_check(w);
+    world_free(w);
+}
+
+/* The model of a snapshot is a copy of the rows, without the entries of the omitted volumes. */
+static struct kept take_model(struct world *w, const char *name, bool scheduled)
+{
+    struct kept kept = {.root = omap_new()};
+    struct omap_iter it;
+    for (omap_seek(&it, w->fs.map, S("a")); it.valid; omap_next(&it))
+        omap_put(kept.root, omap_iter_key(&it), omap_iter_value(&it));
+    for (uint64_t volume = 0; scheduled && (volume = fs_unscheduled_next(&w->fs, volume));)
+        while (fs__seek_rows(&it, kept.root, ROW_ENTRY, volume)) omap_del(kept.root, omap_iter_key(&it));
+    kept.id = scheduled ? take_scheduled(w, name) : take(w, name);
+    return kept;
+}
+
+static void run_seed_with_volumes(uint64_t seed)
+{
+    struct world *w = start();
+    struct kept kept[KEPT_MAX];
+    struct prng rng;
+    unsigned count = 0;
+    prng_seed(&rng, seed);
+    const uint64_t volumes[] = {make_database(w, "a"), make_database(w, "ab"), make_database(w, "ab\1")};
+    if (seed % 2) fs_session_add(&w->fs, MOUNT);
+    for (unsigned step = 0; step < STEPS || count; step++) {
+        char name[16];
+        snprintf(name, sizeof name, "s%u", step);
+        for (unsigned i = 0; i < 8; i++) random_change(w, &rng, count && i % 2 ? fs_snapshot_tag(kept[0].id) : 0);
+        if (prng_chance(&rng, 5)) fs_volume_set_unscheduled(&w->fs, volumes[step % 3], prng_chance(&rng, 60));
+        if (step < STEPS && count < KEPT_MAX && prng_chance(&rng, 15)) {
+            kept[count++] = take_model(w, name, prng_chance(&rng, 60));
+        } else if (count && prng_chance(&rng, 10)) {
+            struct kept *victim = &kept[prng_below(&rng, count)];
+            expect_equal(w, victim, NULL);
+            assert_int_equal(fs_snapshot_delete(&w->fs, victim->id), 0);
+            omap_free(victim->root);
+            *victim = kept[--count];
+        }
+        if (prng_chance(&rng, 20)) fs_sweep(&w->fs);
+        if (prng_chance(&rng, 5)) release_all(w);
+    }
+    sweep(w);
+    world_check(w);
+    assert_int_equal(fs_snapshot_totals(&w->fs).retained, 0);
+    world_free(w);
+}
+
+static void test_snapshots_equal_their_roots_without_the_omitted_volumes(void **state)
+{
+    for (uint64_t seed = 1; seed <= SEEDS / 2; seed++) run_seed_with_volumes(seed);
+}
+
+/* ---- totals ---- */
+
 static void test_a_snapshot_counts_only_files_that_have_a_name(void **state)
 {
     static const uint8_t data[2 * 512];
@@ -674,6 +819,9 @@ int main(void)
         cmocka_unit_test(test_a_copy_passes_newer_rows_by_their_gaps),
         cmocka_unit_test(test_a_copy_takes_a_bounded_number_of_extents),
         cmocka_unit_test(test_only_snapshots_that_free_enough_are_chosen),
+        cmocka_unit_test(test_only_manual_snapshots_retain_an_unscheduled_volume),
+        cmocka_unit_test(test_a_snapshot_keeps_what_it_had_when_the_option_changes),
+        cmocka_unit_test(test_snapshots_equal_their_roots_without_the_omitted_volumes),
         cmocka_unit_test(test_a_snapshot_counts_only_files_that_have_a_name),
         cmocka_unit_test(test_pinned_bytes_are_counted_from_their_level_on),
         cmocka_unit_test(test_abandoned_files_are_counted_once_and_then_followed),

@@ -11,6 +11,7 @@
 #include "kv/proto/entry_sessions.h"
 #include "kv/proto/era.h"
 #include "kv/proto/quota.h"
+#include "kv/proto/unscheduled.h"
 #include "kv/store/cluster/eras.h"
 #include "kv/store/identities/ownership.h"
 #include "kv/store/identities/tokens.h"
@@ -523,6 +524,7 @@ bool bounds_row(const struct scene *s, size_t number, struct row *out)
         {OP(VOLUME_SET, .ino = s->volume, .flags = KV_VOLUME_BYTES, .len = INT32_MAX)},
         {OP(VOLUME_DELETE, .ino = FS_ROOT_INO, .name = TEXT("spare")), .grows = {[VOLUMES] = VOLUME_LIMIT}},
         {OP(VOLUME_LIST), .grows = {[VOLUMES] = REPLY}},
+        {OP(VOLUME_LIST, .flags = KV_VOLUME_UNSCHEDULED)},
         {OP(VOLUME_LIST, .flags = KV_VOLUME_HOLDERS), .grows = {[VOLUMES] = VOLUME_LIMIT}},
         {OP(VOLUME_STATFS, .ino = s->volume)},
         {OP(QUOTA_SET, .ino = fs_user(1), .flags = FS_LIMIT_BYTES, .len = INT32_MAX), .works_in_steps = true},
