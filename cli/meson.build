@@ -52,6 +52,7 @@ cli_sources = files(
   'mount/mount.c',
   'mount/mount_caller.c',
   'mount/mount_check.c',
+  'mount/mount_omitted.c',
   'mount/mount_options.c',
   'mount/mount_upgrade.c',
   'mr/mr.c',
@@ -85,5 +86,7 @@ cli_sources = files(
   'volume/provisioner.c',
   'volume/quota.c',
   'volume/quota_print.c',
+  'volume/settings_export.c',
+  'volume/settings_import.c',
   'volume/volume.c',
 )

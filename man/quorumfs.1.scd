@@ -626,18 +626,26 @@ Limits users and groups; see VOLUMES.md.
 
 ## volume
 
-See VOLUMES.md. All subcommands but *list* need the role admin. *--absolute* is as for *du*.
+See VOLUMES.md. All subcommands but *list* and *export* need the role admin. *--absolute* is as for *du*.
 
 *volume create*|*set* _PATH_ [*--size* _SIZE_] [*--files* _N_] [*--retained* _SIZE_] [*--no-user-quotas*|*--user-quotas*]
 	Make a new or empty directory a volume, or change its limits. 0 means no limit. With *--no-snapshots*, *create*
 	keeps the contents out of snapshots. *--retained* is as for *quota*, which shows it. With *--no-user-quotas*,
-	the volume's files are charged to no user or group.
+	the volume's files are charged to no user or group. *--no-scheduled-snapshots* keeps the contents out of future
+	scheduled snapshots only, and *--scheduled-snapshots* ends that.
 
 *volume list* [_PATH_] [*--json*]
 	Show the use and the limits of the volumes at or below _PATH_, and any exclusive mount (*holder* in JSON).
 
 *volume delete* _PATH_
 	Remove an empty volume.
+
+*volume export*
+	Print all volumes with their limits, options and claims, and the quotas of users and groups, as JSON. See S3.md.
+
+*volume import* [*--no-limits*]
+	Read that from stdin, create the missing volumes, and apply the settings. *--no-limits* omits the limits, quotas and
+	claims, so that the files can be restored first. The command can be repeated.
 
 ## volume-plugin
 
@@ -765,7 +773,7 @@ These rules apply to *--replace*:
 - It stops at a file that has been written or locked since it took its snapshot. Repeat it to save the new
   contents and continue. This check and the replacement are atomic.
 - It creates a deleted volume again, without limits, which needs the role *admin*. A volume made
-  with *--no-snapshots* stays as it is, and a path inside it is refused.
+  with *--no-snapshots*, or one that the snapshot omits, stays as it is, and a path inside it is refused.
 - A hard link outside the tree keeps the present contents of a changed file.
 
 A confined identity can use *--replace* only with *--dry-run*.

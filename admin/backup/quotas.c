@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "base/format.h"
+#include "kv/proto/unscheduled.h"
 
 static int ask(void *job, const struct kv_op *op, struct buf *data)
 {
@@ -32,6 +33,19 @@ bool backup__quotas_apply(struct backup_job *job, uint64_t dir)
     return !exempt;
 }
 
+/* A confined identity may ask only about its present volume. */
+bool backup__quotas_unscheduled(struct backup_job *job, uint64_t volume, uint64_t tag)
+{
+    const struct kv_op op = kv_op_unscheduled(volume, tag);
+    struct buf ids = {0};
+    int err = backup__level(job) < LEVEL_0_12 ? 0 : ask(job, &op, &ids);
+    if (err && err != -EACCES && err != -ESTALE)
+        backup_fail(job, err, "cannot read the options of a volume: %s", err_text(err));
+    bool found = kv_unscheduled_has(buf_slice(&ids), volume);
+    buf_free(&ids);
+    return found;
+}
+
 /* ---- attributes ---- */
 
 static bool is_setting(struct slice name) { return backup__xattr_has_prefix(name, QUOTA_XATTR_PREFIX); }
@@ -57,9 +71,14 @@ void backup__quotas_describe(struct backup_job *job, struct backup__member *memb
     if ((!is_root && !is_volume) || backup__level(job) < LEVEL_0_7) return;
     int err = is_root ? kv_quota_list(ask, job, KV_QUOTA_SETTINGS, &entries) : ask(job, &get, &entries);
     if (err && err != -ENOENT) backup_fail(job, err, "cannot read the quotas: %s", err_text(err));
-    for (struct reader in = reader_of(buf_slice(&entries)); kv_quota_next(&in, &entry);)
-        if (!is_root || entry.account.id >= FS_DEFAULT_ACCOUNT)
-            add_setting(member, is_root ? entry.account.id : 0, &entry.account.limit);
+    struct fs_limits of_volume = {0};
+    for (struct reader in = reader_of(buf_slice(&entries)); kv_quota_next(&in, &entry);) {
+        if (!is_root) of_volume = entry.account.limit;
+        if (is_root && entry.account.id >= FS_DEFAULT_ACCOUNT)
+            add_setting(member, entry.account.id, &entry.account.limit);
+    }
+    if (!is_root && backup__quotas_unscheduled(job, member->attr.ino, 0)) of_volume.given |= KV_UNSCHEDULED;
+    if (of_volume.given) add_setting(member, 0, &of_volume);
     buf_free(&entries);
 }
 
@@ -76,7 +95,7 @@ static bool parse_setting(struct reader name, struct reader value, struct fs_acc
 {
     get_bytes(&name, strlen(QUOTA_XATTR_PREFIX));
     out->id = take_number(&name, fs_group(UINT32_MAX));
-    out->limit.given = (uint32_t)take_number(&value, FS_LIMITS_OF_OWNERS | FS_LIMITS_OF_VOLUMES);
+    out->limit.given = (uint32_t)take_number(&value, FS_LIMITS_OF_OWNERS | FS_LIMITS_OF_VOLUMES | KV_UNSCHEDULED);
     out->limit.bytes = take_number(&value, FS_SIZE_MAX);
     out->limit.files = take_number(&value, FS_SIZE_MAX);
     out->limit.retained = take_number(&value, FS_SIZE_MAX);

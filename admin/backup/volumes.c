@@ -4,11 +4,12 @@
 #include "admin/backup/pipeline.h"
 #include "admin/backup/quotas.h"
 #include "kv/exclusive.h"
+#include "kv/proto/unscheduled.h"
 
 struct volume {
     uint64_t id; /* 0: the restore has not created it */
     struct fs_amount limit;
-    struct fs_limits settings; /* those of FS_LIMITS_OF_VOLUMES */
+    struct fs_limits settings; /* those of FS_LIMITS_OF_VOLUMES, and KV_UNSCHEDULED */
     bool no_snapshots;
 };
 
@@ -47,6 +48,11 @@ static bool is_volume(struct backup_job *job, uint64_t ino, struct fs_volume *ou
     *out = entry.volume;
     buf_free(&request.data);
     return found;
+}
+
+static bool has_no_snapshots(const struct backup__member *member)
+{
+    return backup__member_is_excluded(member) && !backup__member_is_unscheduled(member);
 }
 
 /* Returns NULL for an error that ends the restore. */
@@ -104,8 +110,13 @@ static bool create(struct backup_job *job, struct buf *path, uint64_t ino, struc
 static void take_settings(struct backup_job *job, struct volume *volume, struct fs_limits settings, const char *path)
 {
     struct kv_reply reply;
-    const struct kv_op op =
-        kv_op_quota_set(volume->id, FS_LIMIT_EXEMPT, (struct fs_limits){.given = settings.given & FS_LIMIT_EXEMPT});
+    if (settings.given & KV_UNSCHEDULED && kv_client_level(job->kv) < LEVEL_0_12) {
+        backup__warn(job, PATH_FORMAT " is restored without --no-scheduled-snapshots, which needs release 0.12.0",
+                     path);
+        settings.given &= ~(uint32_t)KV_UNSCHEDULED;
+    }
+    const uint32_t options = FS_LIMIT_EXEMPT | ((settings.given | volume->settings.given) & KV_UNSCHEDULED);
+    const struct kv_op op = kv_op_quota_set(volume->id, options, (struct fs_limits){.given = settings.given & options});
     int err = settings.given || volume->settings.given ? backup__call(job, &op, &reply) : 0;
     if (err == -EOPNOTSUPP)
         backup__warn(job, PATH_FORMAT " is restored without --retained and --no-user-quotas, which need release 0.7.0",
@@ -130,7 +141,7 @@ void backup__volumes_restore(struct backup__volumes *volumes, const struct backu
     put_bytes(&path, buf_slice(volumes->target));
     if (volumes->target->n && member->path.n) put_u8(&path, '/');
     put_bytes(&path, buf_slice(&member->path));
-    const struct fs_volume options = {.no_snapshots = backup__member_is_excluded(member)};
+    const struct fs_volume options = {.no_snapshots = has_no_snapshots(member)};
     volume.no_snapshots = options.no_snapshots;
     if (is_new && create(volumes->job, &path, ino, volume.limit, options)) volume.id = ino;
     if (is_new && volume.id && !has_limits)
@@ -144,11 +155,13 @@ void backup__volumes_restore(struct backup__volumes *volumes, const struct backu
 void backup__volumes_revive(struct backup_job *job, const struct backup__member *member, struct buf *path, uint64_t ino)
 {
     struct fs_volume existing;
-    const struct fs_volume options = {.no_snapshots = backup__member_is_excluded(member),
-                                      .predecessor = member->attr.ino};
-    if (!is_volume(job, ino, &existing) && create(job, path, ino, (struct fs_amount){0}, options))
-        backup__warn(job, PATH_FORMAT " is a volume again, but without limits; see `quorumfs volume set`",
-                     backup__text(path));
+    const struct fs_volume options = {.no_snapshots = has_no_snapshots(member), .predecessor = member->attr.ino};
+    if (is_volume(job, ino, &existing) || !create(job, path, ino, (struct fs_amount){0}, options)) return;
+    backup__warn(job, PATH_FORMAT " is a volume again, but without limits; see `quorumfs volume set`",
+                 backup__text(path));
+    if (backup__member_is_unscheduled(member))
+        take_settings(job, &(struct volume){.id = ino}, (struct fs_limits){.given = KV_UNSCHEDULED},
+                      backup__text(path));
 }
 
 bool backup__volumes_exclude(struct backup_job *job, struct slice path)
@@ -166,7 +179,7 @@ bool backup__volumes_outdated(const struct backup__volumes *volumes, const struc
     uint64_t hash;
     struct volume volume;
     if (!find(volumes, key_of(&hash, buf_slice(&member->path)), &volume) || !volume.id) return false;
-    return !backup__member_is_volume(member) || volume.no_snapshots != backup__member_is_excluded(member);
+    return !backup__member_is_volume(member) || volume.no_snapshots != has_no_snapshots(member);
 }
 
 bool backup__volumes_forget(struct backup__volumes *volumes, struct slice path)

@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "kv/proto/unscheduled.h"
 #include "util/number.h"
 
 #define PARENT_UMASK 022
@@ -103,6 +104,12 @@ int volumes_fetch_holders(struct cli_client *client, uint64_t timeout_ms, uint64
     return 0;
 }
 
+int volumes_fetch_unscheduled(struct volumes *v, uint64_t only, uint64_t tag, struct buf *ids)
+{
+    const struct kv_op op = kv_op_unscheduled(only, tag);
+    return kv_client_level(v->client.kv) < LEVEL_0_12 ? 0 : cli_call(&v->client, &op, v->timeout_ms, NULL, ids);
+}
+
 int volumes_can_take(struct volumes *v, const char *path)
 {
     struct kv_op op = {.code = KV_LOCK_QUERY};
@@ -140,7 +147,7 @@ int volumes_call_at(struct volumes *v, const char *path, struct kv_op op)
     return err ? err : cli_call(&v->client, &op, v->timeout_ms, NULL, NULL);
 }
 
-int volumes_create(struct volumes *v, const char *path, const struct fs_volume *settings)
+static int create(struct volumes *v, const char *path, const struct fs_volume *settings, bool unscheduled)
 {
     struct slice above = slice_str(path), name = kv_path_last(&above);
     uint64_t parent;
@@ -149,8 +156,31 @@ int volumes_create(struct volumes *v, const char *path, const struct fs_volume *
         return -EOPNOTSUPP;
     if (err == -ENOENT) err = volumes_walk(v, above, true, &parent);
     if (err) return err;
-    const struct kv_op op = kv_op_volume_create(parent, name, settings, geteuid(), getegid());
+    struct kv_op op = kv_op_volume_create(parent, name, settings, geteuid(), getegid());
+    if (unscheduled) {
+        op.code = KV_VOLUME_CREATE_WITH;
+        op.flags |= KV_UNSCHEDULED;
+    }
     return cli_call(&v->client, &op, v->timeout_ms, NULL, NULL);
+}
+
+int volumes_create(struct volumes *v, const char *path, const struct fs_volume *settings)
+{
+    return create(v, path, settings, false);
+}
+
+/* A client learns the level with its first reply. */
+int volumes_check_unscheduled(struct volumes *v)
+{
+    int err = cli_call(&v->client, &(struct kv_op){.code = KV_STATFS}, v->timeout_ms, NULL, NULL);
+    if (err < 0) return err;
+    return kv_client_level(v->client.kv) < LEVEL_0_12 ? QE_VERSION : 0;
+}
+
+int volumes_create_unscheduled(struct volumes *v, const char *path, const struct fs_volume *settings)
+{
+    int err = volumes_check_unscheduled(v);
+    return err ? err : create(v, path, settings, true);
 }
 
 int volumes_set(struct volumes *v, const char *path, struct fs_amount limit, uint32_t which)
@@ -183,6 +213,8 @@ const char *volumes_explain(int err)
         return "permission denied: this needs an identity with the role admin, and a cluster that accepts changes";
     case -EOPNOTSUPP:
         return "volumes need release 0.3.0, and those without snapshots 0.4.0; upgrade and start all nodes first";
+    case QE_VERSION:
+        return "this needs release 0.12.0; upgrade and start all nodes first";
     case -ETIMEDOUT:
         return NO_ANSWER_TEXT;
     default:

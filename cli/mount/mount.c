@@ -8,6 +8,7 @@
 #include "admin/client/address.h"
 #include "cli/mount/mount_caller.h"
 #include "admin/client/host/mount_record.h"
+#include "cli/mount/mount_omitted.h"
 #include "cli/mount/mount_upgrade.h"
 #include "admin/client/identities/identity.h"
 #include "cli/options.h"
@@ -233,6 +234,8 @@ static int mount_cluster(struct mount_args a, struct succession *succession)
     if (!code && a.verbose)
         dprintf(STDOUT_FILENO, "quorumfs: %s %s at %s\n", a.dry_run ? "would mount" : "mounting", o->fsname,
                 o->mountpoint);
+    if (!code && o->snapshot && !a.config.remount && !a.dry_run && !a.config.nowait)
+        mount_warn_of_omitted(&cluster, o->snapshot, subdir);
     if (a.config.remount)
         code = remount(&a);
     else if (!code && a.dry_run)

@@ -7,34 +7,41 @@
 #include "admin/client/quotas.h"
 #include "cli/kv.h"
 #include "cli/options.h"
+#include "cli/volume/settings.h"
 #include "admin/client/scope.h"
 #include "admin/client/volumes.h"
 #include "admin/client/words.h"
+#include "kv/proto/unscheduled.h"
 #include "util/text.h"
 
 #define TIMEOUT_MS 30000u /* longer than the revocation of a silent mount's leases */
 #define COLUMNS    "%10s  %10s  %10s  %10s  "
 
 static const char usage[] =
-    "usage: quorumfs volume create PATH [--size SIZE] [--files N] [--retained SIZE] [--no-snapshots]\n"
-    "       quorumfs volume set PATH [--size SIZE] [--files N] [--retained SIZE]\n"
+    "usage: quorumfs volume create PATH [--size SIZE] [--files N] [--retained SIZE]\n"
+    "                              [--no-snapshots | --no-scheduled-snapshots]\n"
+    "       quorumfs volume set PATH [--size SIZE] [--files N] [--retained SIZE] [--no-scheduled-snapshots]\n"
     "       quorumfs volume list [PATH] [--json]\n"
     "       quorumfs volume delete PATH\n"
+    "       quorumfs volume export >FILE\n"
+    "       quorumfs volume import [--no-limits] <FILE\n"
     "\n"
     "A volume is a directory with its own accounting and limits; `quorumfs quota` limits users.\n"
     "\n"
     "  create   make a new or empty directory a volume\n"
-    "  set      change the limits of a volume\n"
+    "  set      change the limits and options of a volume\n"
     "  list     show the use and the limits of the volumes at or below PATH\n"
-    "  delete   remove an empty volume\n";
+    "  delete   remove an empty volume\n"
+    "  export   print the settings of all volumes and quotas, to be saved with a copy of the files\n"
+    "  import   create those volumes, and set those limits\n";
 
-enum verb { CREATE, SET, LIST, DELETE };
+enum verb { CREATE, SET, LIST, DELETE, EXPORT, IMPORT };
 
 struct args {
     const char *spec;
     struct fs_amount limit;
     uint64_t retained, timeout_ms;
-    bool json, no_snapshots, exempt, absolute;
+    bool json, no_snapshots, unscheduled, exempt, absolute, no_limits;
 };
 
 #define FIELD(member) OPTION_FIELD(struct args, member)
@@ -52,6 +59,12 @@ static const struct option_row options[] = {
     {"--user-quotas", OPTION_OFF, FIELD(exempt), "charge them to their owners again", .verbs = "set"},
     {"--no-snapshots", OPTION_ON, FIELD(no_snapshots), "keep the volume's contents out of snapshots",
      .verbs = "create"},
+    {"--no-scheduled-snapshots", OPTION_ON, FIELD(unscheduled),
+     "keep them only in manual snapshots, backups and standbys; for databases", .verbs = "create set"},
+    {"--scheduled-snapshots", OPTION_OFF, FIELD(unscheduled), "include them in scheduled snapshots again",
+     .verbs = "set"},
+    {"--no-limits", OPTION_ON, FIELD(no_limits), "only prepare the volumes for the restore of their files",
+     .verbs = "import"},
     {"--absolute", OPTION_ON, FIELD(absolute), "PATH starts at the root of the cluster, and never leads into a mount"},
     {"--json", OPTION_ON, FIELD(json), "print the list as JSON", .verbs = "list"},
     OPTION_CLIENT(FIELD(spec)),
@@ -59,8 +72,11 @@ static const struct option_row options[] = {
     {0},
 };
 
-static const struct command_line command_line = {
-    .name = "volume", .usage = usage, .options = options, .verbs = "create set list delete", .operands = 1};
+static const struct command_line command_line = {.name = "volume",
+                                                 .usage = usage,
+                                                 .options = options,
+                                                 .verbs = "create set list delete export import",
+                                                 .operands = 1};
 
 /* ---- the list ---- */
 
@@ -73,7 +89,7 @@ static struct slice holder_of(struct slice holders, uint64_t volume)
     return (struct slice){0};
 }
 
-static void print_row(const struct fs_volume *v, struct slice path, struct slice holder)
+static void print_row(const struct fs_volume *v, struct slice path, struct slice holder, bool unscheduled)
 {
     char used[SIZE_TEXT_MAX], size[SIZE_TEXT_MAX], files[24], max_files[24];
     snprintf(files, sizeof files, "%" PRIu64, v->used.files);
@@ -82,6 +98,7 @@ static void print_row(const struct fs_volume *v, struct slice path, struct slice
            v->limit.files ? max_files : "-");
     kv_print_word(path, false);
     if (v->no_snapshots) fputs("  (no snapshots)", stdout);
+    if (unscheduled) fputs("  (no scheduled snapshots)", stdout);
     if (holder.n) {
         fputs("  held by ", stdout);
         kv_print_word(holder, false);
@@ -91,7 +108,7 @@ static void print_row(const struct fs_volume *v, struct slice path, struct slice
 
 static json_t *limit_json(uint64_t limit) { return limit ? json_integer((json_int_t)limit) : json_null(); }
 
-static json_t *row_json(const struct fs_volume *v, struct slice path, struct slice holder)
+static json_t *row_json(const struct fs_volume *v, struct slice path, struct slice holder, bool unscheduled)
 {
     json_t *text = json_stringn((const char *)path.p, path.n);
     char *coded = text ? NULL : base64_of(path);
@@ -100,6 +117,7 @@ static json_t *row_json(const struct fs_volume *v, struct slice path, struct sli
                   (json_int_t)v->id, "bytes", (json_int_t)v->used.bytes, "max_bytes", limit_json(v->limit.bytes),
                   "files", (json_int_t)v->used.files, "max_files", limit_json(v->limit.files), "unlinked_bytes",
                   (json_int_t)v->unlinked.bytes, "snapshots", !v->no_snapshots);
+    json_object_set_new(row, "scheduled_snapshots", json_boolean(!v->no_snapshots && !unscheduled));
     json_t *name = holder.n ? json_stringn((const char *)holder.p, holder.n) : json_null();
     json_object_set_new(row, "holder", name ? name : json_string(text_show(holder).text));
     free(coded);
@@ -111,7 +129,8 @@ static int by_key(const void *a, const void *b)
     return slice_cmp(((const struct kv_volume *)a)->key, ((const struct kv_volume *)b)->key);
 }
 
-static void print_list(struct slice entries, struct slice holders, const char *below, bool json)
+static void print_list(struct slice entries, struct slice holders, struct slice unscheduled, const char *below,
+                       bool json)
 {
     struct buf sorted = {0}, path = {0};
     struct kv_volume entry;
@@ -130,10 +149,11 @@ static void print_list(struct slice entries, struct slice holders, const char *b
             continue;
         }
         const struct slice holder = holder_of(holders, entry.volume.id);
+        const bool is_unscheduled = kv_unscheduled_has(unscheduled, entry.volume.id);
         if (json)
-            json_array_append_new(rows, row_json(&entry.volume, buf_slice(&path), holder));
+            json_array_append_new(rows, row_json(&entry.volume, buf_slice(&path), holder, is_unscheduled));
         else
-            print_row(&entry.volume, buf_slice(&path), holder);
+            print_row(&entry.volume, buf_slice(&path), holder, is_unscheduled);
     }
     if (json) put_json(json_pack("{so}", "volumes", rows), JSON_INDENT(2));
     if (undecided)
@@ -145,7 +165,7 @@ static void print_list(struct slice entries, struct slice holders, const char *b
 
 static int list(struct volumes *v, const char *path, bool json)
 {
-    struct buf entries = {0}, holders = {0};
+    struct buf entries = {0}, holders = {0}, unscheduled = {0};
     struct kv_volume one = {0};
     int err = path[0] ? volumes_fetch_one(v, path, &entries, &one) : -ENODEV;
     if (err == -ENODEV) {
@@ -154,7 +174,9 @@ static int list(struct volumes *v, const char *path, bool json)
         err = volumes_fetch(v, &entries);
     }
     if (!err) err = volumes_fetch_holders(&v->client, v->timeout_ms, one.volume.id, &holders);
-    if (!err) print_list(buf_slice(&entries), buf_slice(&holders), path, json);
+    if (!err) err = volumes_fetch_unscheduled(v, one.volume.id, 0, &unscheduled);
+    if (!err) print_list(buf_slice(&entries), buf_slice(&holders), buf_slice(&unscheduled), path, json);
+    buf_free(&unscheduled);
     buf_free(&holders);
     buf_free(&entries);
     return err;
@@ -171,19 +193,36 @@ static uint32_t limits_given(const struct parsed_line *parsed)
 static uint32_t settings_given(const struct parsed_line *parsed)
 {
     bool exemption = options_given(parsed, "--no-user-quotas") || options_given(parsed, "--user-quotas");
-    return (options_given(parsed, "--retained") ? FS_LIMIT_RETAINED : 0) | (exemption ? FS_LIMIT_EXEMPT : 0);
+    bool schedule = options_given(parsed, "--no-scheduled-snapshots") || options_given(parsed, "--scheduled-snapshots");
+    return (options_given(parsed, "--retained") ? FS_LIMIT_RETAINED : 0) | (exemption ? FS_LIMIT_EXEMPT : 0) |
+           (schedule ? KV_UNSCHEDULED : 0);
+}
+
+/* Fails with -EPROTO for a volume that has no snapshots at all. */
+static int check_schedule_option(struct volumes *v, const char *path)
+{
+    struct buf entry = {0};
+    struct kv_volume found;
+    int err = volumes_check_unscheduled(v);
+    if (!err) err = volumes_fetch_one(v, path, &entry, &found);
+    buf_free(&entry);
+    return !err && found.volume.no_snapshots ? -EPROTO : err;
 }
 
 /* A cluster that lacks the settings must refuse before anything has changed. */
 static int create_or_set(struct volumes *v, const struct args *a, const struct parsed_line *parsed, const char *path)
 {
-    const struct fs_limits settings = {
-        .given = (a->retained ? FS_LIMIT_RETAINED : 0) | (a->exempt ? FS_LIMIT_EXEMPT : 0), .retained = a->retained};
+    const struct fs_limits settings = {.given = (a->retained ? FS_LIMIT_RETAINED : 0) |
+                                                (a->exempt ? FS_LIMIT_EXEMPT : 0) |
+                                                (a->unscheduled ? KV_UNSCHEDULED : 0),
+                                       .retained = a->retained};
+    const struct fs_volume volume = {.limit = a->limit, .no_snapshots = a->no_snapshots};
     const struct kv_op probe = {.code = KV_QUOTA_GET, .ino = FS_ROOT_INO, .flags = KV_QUOTA_SETTINGS};
     struct kv_op op = kv_op_quota_set(0, settings_given(parsed), settings);
     int err = settings_given(parsed) ? cli_call(&v->client, &probe, v->timeout_ms, NULL, NULL) : 0;
+    if (!err && parsed->verb == SET && op.mode & KV_UNSCHEDULED) err = check_schedule_option(v, path);
     if (!err && parsed->verb == CREATE)
-        err = volumes_create(v, path, &(struct fs_volume){.limit = a->limit, .no_snapshots = a->no_snapshots});
+        err = (a->unscheduled ? volumes_create_unscheduled : volumes_create)(v, path, &volume);
     else if (!err && limits_given(parsed))
         err = volumes_set(v, path, a->limit, limits_given(parsed));
     if (err || !settings_given(parsed)) return err;
@@ -203,6 +242,9 @@ static int run(struct volumes *v, const struct args *a, const struct parsed_line
     else
         err = volumes_call_at(v, path, (struct kv_op){.code = KV_VOLUME_DELETE});
     if (!err) return kv_flush();
+    if (err == -EPROTO)
+        return fail(EXIT_FAILED, "%s has --no-snapshots, which cannot be changed; copy its files into a new volume",
+                    path);
     return fail(err == -ETIMEDOUT ? EXIT_UNREACHABLE : EXIT_FAILED, "cannot %s %s: %s", parsed->verb_name,
                 path[0] ? path : "the volumes", (settings_given(parsed) ? quotas_explain : volumes_explain)(err));
 }
@@ -220,6 +262,22 @@ static int find_path(struct scope *scope, const char *given, bool absolute, bool
     return usage_error("volume", "PATH must not contain '..' or a name of more than 255 bytes");
 }
 
+/* The document names paths from the root, whichever directory this machine has mounted. */
+static int export_or_import(const struct args *a, const struct parsed_line *parsed)
+{
+    struct cluster cluster;
+    struct volumes v = {.timeout_ms = a->timeout_ms};
+    if (parsed->count || a->absolute)
+        return usage_error("volume", "%s takes no PATH; use %s FILE", parsed->verb_name,
+                           parsed->verb == EXPORT ? ">" : "<");
+    int code = cluster_parse("volume", a->spec, &cluster);
+    if (code) return code;
+    cli_client_open(&v.client, &cluster, "volume");
+    code = parsed->verb == EXPORT ? volume_settings_export(&v) : volume_settings_import(&v, !a->no_limits);
+    cli_client_close(&v.client);
+    return code;
+}
+
 int cmd_volume(int argc, char **argv)
 {
     struct args a = {.timeout_ms = TIMEOUT_MS};
@@ -228,6 +286,9 @@ int cmd_volume(int argc, char **argv)
     char path[PATH_MAX] = "";
     int code = options_parse(&command_line, argc, argv, &a, &parsed);
     if (code) return code;
+    if (parsed.verb == EXPORT || parsed.verb == IMPORT) return export_or_import(&a, &parsed);
+    if (a.no_snapshots && a.unscheduled)
+        return usage_error("volume", "--no-snapshots cannot be combined with --no-scheduled-snapshots");
     const char *given = parsed.count ? parsed.operands[0] : NULL;
     if (given ? !given[0] : parsed.verb != LIST) return usage_error("volume", "%s needs a PATH", parsed.verb_name);
     if (parsed.verb == SET && !limits_given(&parsed) && !settings_given(&parsed))

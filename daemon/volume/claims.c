@@ -23,6 +23,7 @@ struct plan {
     const struct claims_state *state;
     json_t *classes, *persistent; /* by name */
     json_t *claims;               /* by the name that their volume would get */
+    json_t *served;               /* the PersistentVolumes, by the name that the volume of their claim would get */
     json_t *paths;                /* an array, from the PersistentVolumes that are not managed or lack their volume */
     struct claims_step step;
     void (*take)(void *arg, const struct claims_step *step);
@@ -113,13 +114,40 @@ static const char *class_name(const json_t *claim)
     return object_text(claim, object_get(claim, annotation) ? annotation : "spec storageClassName");
 }
 
+static bool is_restored(const json_t *volume)
+{
+    return strncmp(object_text(volume, "Label"), DRIVER_RESTORED, strlen(DRIVER_RESTORED)) == 0;
+}
+
+/* If Kubernetes was lost too, a claim returns with its old name but a new uid. Sets *name to the restored volume that
+ * it had, if there is one. Returns false after refusing the step. */
+static bool find_restored(struct plan *p, const json_t *claim, const char **name)
+{
+    const char *other, *found = NULL;
+    json_t *volume;
+    char *label = str_printf(DRIVER_RESTORED "%s/%s", object_text(claim, "metadata namespace"),
+                             object_text(claim, "metadata name"));
+    unsigned count = 0;
+    json_object_foreach((json_t *)p->state->volumes, other, volume)
+    {
+        if (!object_has(volume, "Label", label) || json_object_get(p->persistent, other)) continue;
+        found = other;
+        count++;
+    }
+    free(label);
+    if (count > 1)
+        refuse_volume(p, found, "several restored volumes had this claim; move the unwanted ones to another directory");
+    if (count == 1) *name = found;
+    return count <= 1;
+}
+
 static void provision(struct plan *p, const char *name, const json_t *claim)
 {
     const json_t *class = json_object_get(p->classes, class_name(claim)), *volume;
     const char *objection = objection_to(p, claim, class);
     consider(p, claim, "ProvisioningFailed");
     if (objection) refuse(p, objection);
-    if (objection || !find_volume(p, name, &volume)) return;
+    if (objection || !find_restored(p, claim, &name) || !find_volume(p, name, &volume)) return;
     if (volume && p->state->csi_namespace)
         emit(p, CLAIMS_CREATE_OBJECT, object_new_csi_volume(p->state->csi_namespace, name, claim, class));
     else if (volume)
@@ -163,7 +191,8 @@ static bool expects_one_node(const json_t *claim)
 static void plan_claim(struct plan *p, const char *name, const json_t *claim)
 {
     const json_t *persistent = json_object_get(p->persistent, object_text(claim, "spec volumeName"));
-    if (awaits_volume(p, claim) && !json_object_get(p->persistent, name)) provision(p, name, claim);
+    const bool is_served = json_object_get(p->persistent, name) || json_object_get(p->served, name);
+    if (awaits_volume(p, claim) && !is_served) provision(p, name, claim);
     if (!object_has(claim, "status phase", "Bound") || !is_managed(p, persistent)) return;
     maintain(p, claim, persistent);
     if (p->state->csi_namespace || !expects_one_node(claim) || object_get(claim, "metadata deletionTimestamp")) return;
@@ -232,8 +261,8 @@ static void plan_persistent(struct plan *p, const char *name, const json_t *pers
 {
     const json_t *volume = json_object_get(p->state->volumes, name);
     if (!is_managed(p, persistent)) return;
-    if (object_has(volume, "Label", PENDING) || object_has(volume, "Label", DRIVER_EXPIRED)) {
-        json_t *label = json_sprintf("bound %s/%s", object_text(persistent, "spec claimRef namespace"),
+    if (object_has(volume, "Label", PENDING) || object_has(volume, "Label", DRIVER_EXPIRED) || is_restored(volume)) {
+        json_t *label = json_sprintf(DRIVER_BOUND "%s/%s", object_text(persistent, "spec claimRef namespace"),
                                      object_text(persistent, "spec claimRef name"));
         consider(p, persistent, "ProvisioningFailed");
         emit(p, CLAIMS_LABEL_VOLUME, json_pack("{ss so}", "Name", name, "Label", label));
@@ -313,7 +342,8 @@ json_t *claims_new_survey(const json_t *volumes)
     json_object_foreach((json_t *)volumes, name, volume)
     {
         bool awaits_label = object_has(volume, "Label", "") && strstr(name, PREFIX);
-        if (!awaits_label && !object_has(volume, "Label", PENDING)) json_object_set(stable, name, volume);
+        if (!awaits_label && !object_has(volume, "Label", PENDING) && !is_restored(volume))
+            json_object_set(stable, name, volume);
     }
     return json_pack("{so}", "Volumes", stable);
 }
@@ -325,6 +355,7 @@ void claims_plan(const struct claims_state *state, void (*take)(void *arg, const
                      .classes = index_by(state->objects, "StorageClass", "", "metadata name"),
                      .persistent = index_by(state->objects, "PersistentVolume", "", "metadata name"),
                      .claims = index_by(state->objects, "PersistentVolumeClaim", PREFIX, "metadata uid"),
+                     .served = index_by(state->objects, "PersistentVolume", PREFIX, "spec claimRef uid"),
                      .paths = json_array(),
                      .take = take,
                      .arg = arg};
@@ -337,5 +368,6 @@ void claims_plan(const struct claims_state *state, void (*take)(void *arg, const
     json_decref(p.classes);
     json_decref(p.persistent);
     json_decref(p.claims);
+    json_decref(p.served);
     json_decref(p.paths);
 }

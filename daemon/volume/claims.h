@@ -4,6 +4,7 @@
  * any of them can continue the work of one that was killed.
  *
  *   A new claim      CREATE_VOLUME with the label "pending", CREATE_OBJECT, and LABEL_VOLUME as "bound"
+ *   A restored claim CREATE_OBJECT for the volume that `volume import` has marked, and LABEL_VOLUME as "bound"
  *   A larger claim   GROW_VOLUME, PATCH_VOLUME_OBJECT and PATCH_CLAIM
  *   A deleted claim  RETIRE_VOLUME, DELETE_OBJECT and PATCH_FINALIZERS, or DELETE_VOLUME if it is pending and empty
  *   A retired volume EXPIRE_VOLUME if it is old enough, and DELETE_VOLUME once it is empty

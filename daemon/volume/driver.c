@@ -15,10 +15,9 @@
 #include "admin/client/scope.h"
 #include "admin/client/volumes.h"
 #include "daemon/volume/purge.h"
+#include "kv/proto/unscheduled.h"
 #include "mount/mount.h"
 #include "util/text.h"
-
-#define LABEL_XATTR "trusted.quorumfs.claim" /* Unprivileged containers can neither see nor change it. */
 
 struct call {
     const struct driver *driver;
@@ -151,7 +150,7 @@ static json_t *note_exclusive(struct call *c, uint64_t id, json_t *reply)
 
 struct settings {
     struct fs_volume volume;
-    bool names_snapshots, exclusive, names_exclusive;
+    bool names_snapshots, unscheduled, names_schedule, exclusive, names_exclusive;
     struct kv_op attributes; /* a SETATTR of the volume's root */
 };
 
@@ -203,6 +202,11 @@ static const char *parse_option(const char *key, const char *text, struct settin
         s->exclusive = on;
         return NULL;
     }
+    if (strcmp(key, "scheduled-snapshots") == 0) {
+        s->names_schedule = true;
+        s->unscheduled = !on;
+        return NULL;
+    }
     check(strcmp(key, "snapshots") == 0);
     s->names_snapshots = true;
     s->volume.no_snapshots = !on;
@@ -217,25 +221,28 @@ static json_t *parse_options(const json_t *options, struct settings *s)
     json_object_foreach((json_t *)options, key, value)
     {
         const char *text = json_is_string(value) ? json_string_value(value) : "";
-        if (text_word_position("size files uid gid mode snapshots exclusive", key) < 0)
-            return driver_error(
-                "unknown option '%s'; the options are size, files, uid, gid, mode, snapshots and exclusive", key);
+        if (text_word_position("size files uid gid mode snapshots scheduled-snapshots exclusive", key) < 0)
+            return driver_error("unknown option '%s'; the options are size, files, uid, gid, mode, snapshots, "
+                                "scheduled-snapshots and exclusive",
+                                key);
         const char *needed = parse_option(key, text, s);
         if (needed) return driver_error("the option %s needs %s, not '%s'", key, needed, text);
     }
+    if (s->names_schedule && s->volume.no_snapshots)
+        return driver_error("snapshots=false cannot be combined with scheduled-snapshots");
     return NULL;
 }
 
 static int write_label(struct call *c, uint64_t ino)
 {
     const struct kv_op op = {
-        .code = KV_SETXATTR, .ino = ino, .name = slice_str(LABEL_XATTR), .data = slice_str(c->label)};
+        .code = KV_SETXATTR, .ino = ino, .name = slice_str(DRIVER_LABEL_XATTR), .data = slice_str(c->label)};
     return cli_call(&c->volumes.client, &op, c->volumes.timeout_ms, NULL, NULL);
 }
 
 static int read_label(struct call *c, uint64_t ino)
 {
-    const struct kv_op op = {.code = KV_GETXATTR, .ino = ino, .name = slice_str(LABEL_XATTR)};
+    const struct kv_op op = {.code = KV_GETXATTR, .ino = ino, .name = slice_str(DRIVER_LABEL_XATTR)};
     struct kv_reply reply;
     buf_clear(&c->stored_label);
     return cli_call(&c->volumes.client, &op, c->volumes.timeout_ms, &reply, &c->stored_label);
@@ -288,6 +295,16 @@ static json_t *refuse_exclusive(const struct call *c)
     return driver_error("exclusive volumes need release 0.12.0 on all nodes; upgrade them first");
 }
 
+/* Returns 1 or 0, or an error. */
+static int has_scheduled_snapshots(struct call *c, const struct fs_volume *volume)
+{
+    struct buf ids = {0};
+    int err = volumes_fetch_unscheduled(&c->volumes, volume->id, 0, &ids);
+    const bool has = !volume->no_snapshots && !kv_unscheduled_has(buf_slice(&ids), volume->id);
+    buf_free(&ids);
+    return err ? err : has;
+}
+
 static json_t *compare_settings(struct call *c, const struct settings *s, const struct fs_volume *existing)
 {
     const struct fs_amount *limit = &s->volume.limit;
@@ -296,6 +313,11 @@ static json_t *compare_settings(struct call *c, const struct settings *s, const 
         return driver_error("volume %s exists with other limits; `quorumfs volume set` changes them", c->name);
     if (s->names_snapshots && s->volume.no_snapshots != existing->no_snapshots)
         return driver_error("volume %s exists with another value of snapshots, which cannot be changed", c->name);
+    const int scheduled = s->names_schedule ? has_scheduled_snapshots(c, existing) : 0;
+    if (scheduled < 0) return failure(c, scheduled);
+    if (s->names_schedule && (existing->no_snapshots || s->unscheduled == scheduled))
+        return driver_error("volume %s exists with another value of scheduled-snapshots; see `quorumfs volume set`",
+                            c->name);
     json_t *reply = note_exclusive(c, existing->id, json_object());
     const bool exclusive = json_object_get(reply, "Exclusive");
     if (!s->names_exclusive || s->exclusive == exclusive || json_object_get(reply, "Err")) return reply;
@@ -323,7 +345,7 @@ static json_t *create(struct call *c)
         c->failure = DRIVER_REFUSED;
         if (!is_new && err != -ENODEV) return failure(c, err);
         err = is_new && (s.attributes.flags || s.exclusive || c->label) ? prepare_directory(c, &s) : 0;
-        if (!err) err = volumes_create(&c->volumes, c->path, &s.volume);
+        if (!err) err = (s.unscheduled ? volumes_create_unscheduled : volumes_create)(&c->volumes, c->path, &s.volume);
         if (err && err != -EEXIST) return failure(c, err);
         if (!err && !s.exclusive) return json_object();
         err = find(c, &existing);
@@ -381,12 +403,21 @@ static json_t *get(struct call *c)
 {
     struct fs_volume v;
     int err = find(c, &v);
-    if (err) return failure(c, err);
-    json_t *reply =
-        json_pack("{s{ss so s{sI sI sI sI sb}}}", "Volume", "Name", c->name, "Mountpoint", local_path(c, c->name),
-                  "Status", "bytes", (json_int_t)v.used.bytes, "max_bytes", (json_int_t)v.limit.bytes, "files",
-                  (json_int_t)v.used.files, "max_files", (json_int_t)v.limit.files, "snapshots", !v.no_snapshots);
+    const int scheduled = err ? err : has_scheduled_snapshots(c, &v);
+    if (scheduled < 0) return failure(c, scheduled);
+    json_t *reply = json_pack(
+        "{s{ss so s{sI sI sI sI sb sb}}}", "Volume", "Name", c->name, "Mountpoint", local_path(c, c->name), "Status",
+        "bytes", (json_int_t)v.used.bytes, "max_bytes", (json_int_t)v.limit.bytes, "files", (json_int_t)v.used.files,
+        "max_files", (json_int_t)v.limit.files, "snapshots", !v.no_snapshots, "scheduled_snapshots", scheduled);
     return note_exclusive(c, v.id, reply);
+}
+
+/* Reads or removes the mark of `volume import`. Returns whether the volume had it, or an error. */
+static int ask_about_restore(struct call *c, enum kv_code code, uint64_t ino)
+{
+    const struct kv_op op = {.code = code, .ino = ino, .name = slice_str(DRIVER_RESTORED_XATTR)};
+    const int err = cli_call(&c->volumes.client, &op, c->volumes.timeout_ms, NULL, NULL);
+    return err == -ENODATA ? 0 : err < 0 ? err : 1;
 }
 
 static json_t *label(struct call *c)
@@ -394,7 +425,8 @@ static json_t *label(struct call *c)
     struct fs_volume volume;
     int err = find(c, &volume);
     if (!err) err = write_label(c, volume.id);
-    return err ? failure(c, err) : json_object();
+    if (!err) err = ask_about_restore(c, KV_REMOVEXATTR, volume.id);
+    return err < 0 ? failure(c, err) : json_object();
 }
 
 static json_t *grow(struct call *c)
@@ -510,16 +542,21 @@ static int read_description(struct call *c, const char *name, uint64_t id, json_
     int err = strchr(name, '/') ? ctime_ms_after(c, (struct kv_op){.code = KV_GETATTR, .ino = id}, &changed) : 0;
     if (!err) err = read_label(c, id);
     if (err && err != -ENODATA) return err;
-    *out = json_pack("{sI ss sI}", "Id", (json_int_t)id, "Label", text_show(buf_slice(&c->stored_label)).text,
-                     "Changed", changed);
+    const struct text_shown shown = text_show(buf_slice(&c->stored_label));
+    const bool is_bound = !strchr(name, '/') && strncmp(shown.text, DRIVER_BOUND, strlen(DRIVER_BOUND)) == 0;
+    const int restored = is_bound ? ask_about_restore(c, KV_GETXATTR, id) : 0;
+    if (restored < 0) return restored;
+    *out = json_pack("{sI ss+ sI}", "Id", (json_int_t)id, "Label", restored ? DRIVER_RESTORED : "",
+                     shown.text + (restored ? strlen(DRIVER_BOUND) : 0), "Changed", changed);
     return 0;
 }
 
 static int add_description(struct call *c, const char *name, const struct fs_volume *v, json_t *volumes)
 {
     json_t *known = json_object_get(json_object_get(c->request, "Volumes"), name);
-    json_t *description =
-        json_integer_value(json_object_get(known, "Id")) == (json_int_t)v->id ? json_copy(known) : NULL;
+    const bool is_known = json_integer_value(json_object_get(known, "Id")) == (json_int_t)v->id &&
+                          json_integer_value(json_object_get(known, "Size")) == (json_int_t)v->limit.bytes;
+    json_t *description = is_known ? json_copy(known) : NULL;
     int err = description ? 0 : read_description(c, name, v->id, &description);
     if (err) return err == -ENOENT ? 0 : err;
     json_object_set_new(description, "Size", json_integer((json_int_t)v->limit.bytes));

@@ -14,6 +14,13 @@
 #define DRIVER_EXPIRED   "expired"  /* the label of a volume whose files are being deleted */
 #define DRIVER_REUSED    "reused "  /* precedes the label of a removed volume while a PersistentVolume refers to it */
 #define DRIVER_EXPIRE_MS 2000U      /* One call deletes files for this long. */
+#define DRIVER_BOUND     "bound "   /* precedes the NAMESPACE/NAME of a volume's claim */
+/* A survey reports this in place of DRIVER_BOUND from `volume import` until the next DRIVER_LABEL. */
+#define DRIVER_RESTORED "restored "
+
+/* Unprivileged containers can neither see nor change these. */
+#define DRIVER_LABEL_XATTR    "trusted.quorumfs.claim"
+#define DRIVER_RESTORED_XATTR "trusted.quorumfs.restored"
 
 struct driver {
     const char *directory; /* absolute, and inside a mount of the cluster; each volume is an entry of it */
@@ -32,7 +39,8 @@ enum driver_verb {
     DRIVER_LIST,
     /* The remaining verbs are the provisioner's. A label is a text that is stored with a volume. */
     /* The reply's Volumes maps each name to its Id, Label, Size, Empty and, if it is removed, its ctime Changed.
-     * Reading the Label and Changed recalls a lease, so they are copied from those Volumes that the request has. */
+     * Reading the Label and Changed recalls a lease, so they are copied from those Volumes that the request has
+     * with the same Id and Size. */
     DRIVER_SURVEY,
     DRIVER_LABEL, /* sets the Label */
     /* The remaining verbs refuse a volume without a label. */

@@ -4,6 +4,8 @@
 #include <linux/fs.h>
 #include <sys/sysmacros.h>
 
+#include "kv/proto/unscheduled.h"
+
 /* libarchive reads at most 1 MiB of extended header. Escaping can triple a name. */
 enum { HEADER_XATTR_BYTES = 512 * 1024, ESCAPE_BYTES = 3, RECORD_OVERHEAD = 32 };
 
@@ -73,6 +75,13 @@ bool backup__member_is_mark(const struct backup__member *member, struct slice na
 bool backup__member_is_excluded(const struct backup__member *member)
 {
     return backup__member_is_volume(member) && backup__member_has_xattr(member, KV_SNAPSHOT_EXCLUDED_XATTR);
+}
+
+bool backup__member_is_unscheduled(const struct backup__member *member)
+{
+    struct slice reason;
+    return backup__member_is_volume(member) && backup__member_get_xattr(member, KV_SNAPSHOT_EXCLUDED_XATTR, &reason) &&
+           slice_eq(reason, slice_str(KV_EXCLUDED_BY_SCHEDULE));
 }
 
 bool backup__member_is_volume(const struct backup__member *member)

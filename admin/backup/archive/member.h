@@ -36,6 +36,8 @@ bool backup__member_get_xattr(const struct backup__member *member, const char *n
 bool backup__member_is_volume(const struct backup__member *member);
 /* Returns whether the member is the root of a volume whose contents snapshots leave out. */
 bool backup__member_is_excluded(const struct backup__member *member);
+/* Returns whether it is excluded only because its snapshot is a scheduled one. */
+bool backup__member_is_unscheduled(const struct backup__member *member);
 /* Returns whether an attribute of this name describes the member to quorumfs itself. Such attributes are not copied. */
 bool backup__member_is_mark(const struct backup__member *member, struct slice name);
 bool backup__xattr_has_prefix(struct slice name, const char *prefix);

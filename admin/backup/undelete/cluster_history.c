@@ -1,4 +1,5 @@
 /* cluster_history.c - the history of a path, read with an identity. See choice.h. */
+#include "admin/backup/quotas.h"
 #include "admin/backup/undelete/choice.h"
 #include "admin/backup/scan.h"
 
@@ -37,11 +38,17 @@ static size_t read_mark_of_user(const struct backup_cluster_history *h, uint64_t
     return age;
 }
 
+/* An older snapshot that has the files of a volume is the better choice. */
+static bool is_omitted(const struct backup_cluster_history *h, const struct fs_snapshot *s, const struct fs_attr *dir)
+{
+    return S_ISDIR(dir->mode) && !h->job->err && backup__quotas_unscheduled(h->job, dir->ino, fs_snapshot_tag(s->id));
+}
+
 static bool is_unfinished(struct backup_history *history, const struct backup_version *version)
 {
     const struct backup_cluster_history *h = cluster_of(history);
     const struct fs_snapshot *s = backup_snapshot_of(h, version->age);
-    return backup_unfinished(h->job, s, &version->attr) ||
+    return is_omitted(h, s, &version->attr) || backup_unfinished(h->job, s, &version->attr) ||
            read_mark_of_user(h, fs_snapshot_tag(s->id), &version->attr) != SIZE_MAX;
 }
 

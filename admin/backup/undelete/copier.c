@@ -193,6 +193,11 @@ static void copy_directory(struct backup__copier *c, const struct backup__member
     push(c, create(c, member, name, 0), member)->is_new = true;
     merge_directory(c, member, NULL);
     complete_directory(c, member);
+    if (backup__member_is_unscheduled(member))
+        backup__warn(c->job,
+                     PATH_FORMAT
+                     " is empty, because scheduled snapshots leave out this volume; name a manual one with --from",
+                     backup__text(&c->shown));
     if (backup__member_is_volume(member) && !c->replaces)
         backup__warn(c->job,
                      PATH_FORMAT " was a volume, but is restored as a plain directory. To get the volume back, remove "

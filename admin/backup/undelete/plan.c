@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "admin/backup/contents.h"
+#include "admin/backup/quotas.h"
 #include "admin/backup/scan.h"
 #include "fs/accounts/account.h"
 #include "kv/proto/kept.h"
@@ -185,13 +186,21 @@ static bool plan_path(struct planner *p, const struct backup__member *wanted, co
     return true;
 }
 
-static void skip_volume(struct planner *p, const struct backup__member *present)
+static void skip_volume(struct planner *p, const struct backup__member *present, bool unscheduled)
 {
     check(present);
     add_step(p, ACTION_SKIP, &present->path, present, (struct buf){0});
     p->skipping = true;
     if (present->path.n == 0)
-        note_obstacle(p, buf_slice(&present->path), "is a volume that snapshots leave out; restore it from a backup");
+        note_obstacle(p, buf_slice(&present->path),
+                      unscheduled ? "is a volume that scheduled snapshots leave out; name a manual one with --from"
+                                  : "is a volume that snapshots leave out; restore it from a backup");
+}
+
+/* The snapshot may know the volume by another path, and have another directory at this one. */
+static bool is_omitted(const struct planner *p, const struct backup__member *present)
+{
+    return backup__member_is_volume(present) && backup__quotas_unscheduled(p->job, present->attr.ino, p->tags[0]);
 }
 
 static void visit(void *ctx, struct backup__member *wanted, struct backup__member *present)
@@ -207,8 +216,8 @@ static void visit(void *ctx, struct backup__member *wanted, struct backup__membe
     if (p->skipping) return;
     if (present && S_ISREG(present->attr.mode)) put_u64(&p->plan->files, present->attr.ino);
     if (wanted && present && S_ISDIR(wanted->attr.mode) && S_ISDIR(present->attr.mode) &&
-        (backup__member_is_excluded(wanted) || backup__member_is_excluded(present))) {
-        skip_volume(p, present);
+        (backup__member_is_excluded(wanted) || backup__member_is_excluded(present) || is_omitted(p, present))) {
+        skip_volume(p, present, backup__member_is_unscheduled(wanted) || is_omitted(p, present));
     } else if (plan_path(p, wanted, present)) {
         enum backup_difference kind = !present ? BACKUP_ADDED : wanted ? BACKUP_CHANGED : BACKUP_REMOVED;
         p->plan->changes++;

@@ -13,3 +13,12 @@ metadata:
 provisioner: quorumfs
 reclaimPolicy: {{ .Values.storageClass.reclaimPolicy }}
 allowVolumeExpansion: true
+---
+apiVersion: storage.k8s.io/v1
+kind: StorageClass
+metadata:
+  name: {{ printf "%s-database" .Values.storageClass.name | quote }}
+provisioner: quorumfs
+reclaimPolicy: {{ .Values.storageClass.reclaimPolicy }}
+allowVolumeExpansion: true
+parameters: {scheduled-snapshots: "false"}

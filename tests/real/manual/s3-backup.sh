@@ -74,7 +74,7 @@ with_restic "restic check --read-data"
 say "all three machines are lost, and a new cluster gets the files, and not the later backup of the laptop"
 back_up_laptop
 for n in 1 2 3; do lose_machine $n; done
-on 4 "quorumfs init --writeback; quorumfs volume create /ann --size 1G"
+on 4 "quorumfs init --writeback"
 serve_s3 4 "$WORK/provider"
 on 4 "$(example "Restoring into a new cluster")"
 tree 4 >restored

@@ -47,7 +47,7 @@ refused storageClass.reclaimPolicy=Recycle reclaimPolicy
 
 render --set 'members={a,b},copies=2,compression=false,keepDeleted=30d,dataDisks={/mnt/a},prometheus.enabled=true' \
     --set resources.member.limits.memory=1Gi,storageClass.default=true >full.yaml
-for text in --members=a,b --store=/mnt/a '"memory":"1Gi"' is-default-class; do grep -qF -- "$text" full.yaml; done
+for text in --members=a,b --store=/mnt/a '"memory":"1Gi"' is-default-class 'scheduled-snapshots: "false"'; do grep -qF -- "$text" full.yaml; done
 [ "$(grep -c 'alert: ' full.yaml)" = "$(grep -c 'alert: ' "$TOP/packaging/alerts.yml")" ]
 mapfile -t arguments < <(sed -n '/- control$/,/resources:/ s/^ *- //p' full.yaml)
 [ "${arguments[*]}" = "control --namespace=own --copies=2 --compression=off --keep-deleted=30d" ]

@@ -43,7 +43,7 @@ grep 'in the volume /bob' <<<"$said"
 q du -C "$C" --json | jq -e ".retained[] | select(.kind == \"user\" and .id == $BOB) | .bytes == $retained"
 in_snapshots=$(q status -C "$C" --json | jq '.members[0].free_snapshot_bytes')
 fallocate -l $(($(df --output=avail . | tail -1) - in_snapshots / 1024 - 20000))K reserved
-advises cluster-filling "--retained.*--no-snapshots"
+advises cluster-filling "--retained.*--no-scheduled-snapshots"
 q status -C "$C" | grep -E "full.*snapshots retain .* user $BOB and .* volume /bob"
 
 say "a volume has no such limit until it is set"

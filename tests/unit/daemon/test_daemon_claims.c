@@ -64,11 +64,57 @@ static void test_a_new_volume_without_a_claim_is_kept(void **state)
     json_decref(volumes);
 }
 
+static void collect_step(void *steps, const struct claims_step *step)
+{
+    json_array_append_new(steps, json_pack("{si sO}", "action", step->action, "argument", step->argument));
+}
+
+/* The plan must have one step, whose argument the caller frees. */
+static json_t *only_step(const struct claims_state *seen, enum claims_action action)
+{
+    json_t *steps = json_array();
+    claims_plan(seen, collect_step, steps);
+    assert_int_equal(json_array_size(steps), 1);
+    assert_int_equal(json_integer_value(object_get(json_array_get(steps, 0), "action")), action);
+    json_t *argument = json_incref(object_get(json_array_get(steps, 0), "argument"));
+    json_decref(steps);
+    return argument;
+}
+
+static void test_a_claim_gets_only_its_own_restored_volume(void **state)
+{
+    json_t *claim = json_pack("{ss s{ss ss ss s{ss}} s{ss s{s{ss}}}}", "kind", "PersistentVolumeClaim", "metadata",
+                              "namespace", "shop", "name", "data", "uid", "new", "annotations",
+                              "volume.kubernetes.io/storage-provisioner", PROVISIONER_NAME, "spec", "storageClassName",
+                              PROVISIONER_CLASS, "resources", "requests", "storage", "1Gi");
+    json_t *objects = json_pack("[oo]", object_new_class(), claim);
+    json_t *volumes = json_pack("{s{ss} s{ss}}", "pvc-retained", "Label", "bound shop/data", "pvc-other", "Label",
+                                "restored lab/data");
+    const struct claims_state seen = {.objects = objects, .volumes = volumes, .directory = "/claims"};
+    json_decref(only_step(&seen, CLAIMS_CREATE_VOLUME));
+
+    json_object_set_new(volumes, "pvc-old", json_pack("{ss}", "Label", "restored shop/data"));
+    json_object_set_new(volumes, "pvc-older", json_pack("{ss}", "Label", "restored shop/data"));
+    json_decref(only_step(&seen, CLAIMS_REFUSE));
+
+    json_object_del(volumes, "pvc-older");
+    json_t *persistent = only_step(&seen, CLAIMS_CREATE_OBJECT);
+    assert_string_equal(object_text(persistent, "spec local path"), "/claims/pvc-old");
+    assert_string_equal(object_text(persistent, "spec claimRef uid"), "new");
+    json_array_append_new(objects, persistent);
+    json_t *request = only_step(&seen, CLAIMS_LABEL_VOLUME);
+    assert_string_equal(object_text(request, "Label"), "bound shop/data");
+    json_decref(request);
+    json_decref(objects);
+    json_decref(volumes);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_sizes),
         cmocka_unit_test(test_a_new_volume_without_a_claim_is_kept),
+        cmocka_unit_test(test_a_claim_gets_only_its_own_restored_volume),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,72 @@
+/* mount_omitted.c - see mount_omitted.h. */
+#include "cli/mount/mount_omitted.h"
+
+#include <limits.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "admin/client/identities/identity.h"
+#include "admin/client/volumes.h"
+#include "kv/proto/unscheduled.h"
+#include "util/text.h"
+
+enum { TIMEOUT_MS = 5000 };
+
+static bool overlaps(struct slice key, const char *subdir)
+{
+    const struct slice shown = slice_str(subdir + (subdir[0] == '/'));
+    return !shown.n || kv_path_contains(shown, key) || kv_path_contains(key, shown);
+}
+
+/* A confined identity can ask only about its own volume, and *own then gets that id. */
+static int fetch_volumes(struct volumes *v, struct buf *entries, uint64_t *own)
+{
+    char path[PATH_MAX];
+    struct kv_volume entry = {0};
+    if (!cli_identity_volume()[0]) return volumes_fetch(v, entries);
+    snprintf(path, sizeof path, "/%s", cli_identity_volume());
+    int err = volumes_fetch_one(v, path, entries, &entry);
+    *own = entry.volume.id;
+    return err;
+}
+
+static void warn(struct volumes *v, const char *snapshot, const char *subdir)
+{
+    struct buf entries = {0}, omitted = {0};
+    struct kv_reply root = {0};
+    struct kv_volume entry;
+    uint64_t own = 0;
+    int err = fetch_volumes(v, &entries, &own);
+    const struct kv_op find = {
+        .code = KV_LOOKUP, .ino = (own ? own : FS_ROOT_INO) | FS_TAG_LIST, .name = slice_str(snapshot)};
+    if (!err) err = cli_call(&v->client, &find, v->timeout_ms, &root, NULL);
+    const uint64_t tag = fs_tag_of(root.attr.ino);
+    if (!err) err = volumes_fetch_unscheduled(v, own, tag, &omitted);
+    for (struct reader in = reader_of(buf_slice(&entries)); !err && kv_volume_next(&in, &entry);) {
+        const struct fs_volume *volume = &entry.volume;
+        const struct kv_op existed = {.code = KV_GETATTR, .ino = volume->id | tag};
+        if (!volume->no_snapshots && !kv_unscheduled_has(buf_slice(&omitted), volume->id)) continue;
+        if (!volume->used.files || !overlaps(entry.key, subdir)) continue;
+        if (cli_call(&v->client, &existed, v->timeout_ms, NULL, NULL) == -ENOENT) continue;
+        notice("warning: the volume /%s has files, but is empty in this snapshot because of %s",
+               text_show(entry.key).text,
+               volume->no_snapshots ? "--no-snapshots; `quorumfs backup` saves it"
+                                    : "--no-scheduled-snapshots; a snapshot from `quorumfs snapshot create` has it");
+    }
+    buf_free(&entries);
+    buf_free(&omitted);
+}
+
+/* A child asks the cluster, because libuv keeps global descriptors that daemonize() would close. */
+void mount_warn_of_omitted(const struct cluster *cluster, const char *snapshot, const char *subdir)
+{
+    pid_t child = fork();
+    if (child > 0) waitpid(child, NULL, 0);
+    if (child < 0) notice("warning: cannot check which volumes the snapshot omits: %s", err_text(-errno));
+    if (child) return;
+    struct volumes v = {.timeout_ms = TIMEOUT_MS};
+    cli_client_open(&v.client, cluster, "mount");
+    warn(&v, snapshot, subdir);
+    cli_client_close(&v.client);
+    _exit(EXIT_OK);
+}

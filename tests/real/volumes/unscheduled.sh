@@ -1,0 +1,86 @@
+#!/usr/bin/env bash
+# A volume without scheduled snapshots is in manual snapshots and backups, and no rollback empties it. A relative path selects
+# the cluster, and the manual's recipe copies a directory.
+# shellcheck source=tests/real/lib/lib.sh
+. "$TOP/tests/real/lib/lib.sh"
+# shellcheck source=tests/real/lib/admin.sh
+. "$TOP/tests/real/lib/admin.sh"
+isolate
+up --nodes 1 >/dev/null
+cd "$WORK"
+mkdir bin view
+ln -s "$QFS" bin/quorumfs
+R=$(realpath --relative-to . "$M")
+list() { q volume list "$1" --json | jq -c '.volumes[] | [.snapshots, .scheduled_snapshots]'; }
+# scheduled KIND takes the first snapshot of that kind, and prints its name.
+scheduled() {
+    q snapshot schedule -C "$D" "--$1" 9 >/dev/null
+    until_ok 30 sh -c "ls -d $M/.snapshots/$1-*"
+    basename "$M/.snapshots/$1"-*
+}
+# warnings SNAPSHOT [DIRECTORY]
+warnings() {
+    q mount -o "snapshot=$1" "$D${2:+:$2}" view 2>&1
+    umount view
+}
+
+say "options, from a relative path"
+q volume create "$R/db" --no-scheduled-snapshots
+q volume create "$R/cache" --no-snapshots
+q volume create "$R/app"
+expect 0 '^\[true,false\]$' list "$R/db"
+expect 0 'db  \(no scheduled snapshots\)' q volume list "$R"
+expect 2 'cannot be combined' q volume create "$R/both" --no-snapshots --no-scheduled-snapshots
+expect 1 'cannot be changed' q volume set "$R/cache" --scheduled-snapshots
+echo first >"$M/db/table"
+echo first >"$M/app/page"
+q snapshot create -C "$D" manual
+daily=$(scheduled daily)
+expect 0 '^first$' cat "$M/.snapshots/manual/db/table"
+refute test -e "$M/.snapshots/$daily/db/table"
+
+say "the mount of a snapshot names what it lacks"
+[ -z "$(warnings manual)" ] || die "an empty volume is no loss"
+echo scratch >"$M/cache/scratch"
+expect 0 '/cache has files.*--no-snapshots' warnings manual
+refute grep /db <<<"$said"
+expect 0 '/db has files.*--no-scheduled-snapshots' warnings "$daily"
+[ -z "$(warnings "$daily" /app)" ] || die "that mount reaches neither volume"
+
+say "a rollback to a scheduled snapshot leaves the volume alone, and undelete prefers a manual one"
+echo second | tee "$M/db/table" "$M/app/page"
+expect 0 "/db' stays as it is, because scheduled snapshots" q undelete --replace --from "$daily" "$M"
+expect 0 '^second first$' xargs < <(cat "$M/db/table" "$M/app/page")
+expect 1 'name a manual one' q undelete --replace --from "$daily" "$M/db"
+weekly=$(scheduled weekly)
+rm "$M/db/table"
+q undelete "$M/db"
+expect 0 '^second$' cat "$M/db/table"
+q undelete --replace --from manual "$M/db"
+expect 0 '^first$' cat "$M/db/table"
+
+say "a backup and its increments have the files and the option"
+q snapshot create -C "$D" later
+expect 0 "db' is empty in this backup, because scheduled" q backup --path "$R" --snapshot "$weekly" full.tar
+q backup --path "$R" --snapshot later --since "$weekly" increment.tar
+q restore --to "$R/chain" full.tar increment.tar
+q backup --path "$R/db" db.tar
+q restore --to "$R/single" db.tar
+for restored in chain/db single; do
+    expect 0 '^first$' cat "$M/$restored/table"
+    expect 0 '^\[true,false\]$' list "$R/$restored"
+done
+expect 0 'db/table' q snapshot diff "$weekly" later --path "$R"
+
+say "a change of the option affects only later snapshots"
+q volume set "$R/db" --scheduled-snapshots
+q volume set "$R/app" --no-scheduled-snapshots
+hourly=$(scheduled hourly)
+expect 0 '^first first$' xargs < <(cat "$M/.snapshots/$hourly/db/table" "$M/.snapshots/$daily/app/page")
+refute test -e "$M/.snapshots/$hourly/app/page"
+refute test -e "$M/.snapshots/$daily/db/table"
+
+say "the writable copy of the manual"
+manual_example SNAPSHOTS "A writable copy" | sed "s|/mnt/quorumfs|$M|g" | QUORUMFS_CLUSTER=$D PATH=$WORK/bin:$PATH sh -e
+echo changed >>"$M/app-test/page"
+expect 0 '^first first changed$' xargs < <(cat "$M/app/page" "$M/app-test/page")
