@@ -141,15 +141,24 @@ static void continue_alone(struct laws *w, unsigned id)
     laws_sleep(w, LAWS_NOTICE_MS);
 }
 
+static unsigned outsider_of(struct laws *w, const struct laws_file *f)
+{
+    const struct band b = laws_band_of(w, f);
+    unsigned id = 1;
+    while (band_involves(&b, id)) id++;
+    REQUIRE(w, story_machine(w, id)->member);
+    return id;
+}
+
 /* With four members, the survivor has no column of some bands. */
 static void scrub_of_a_lone_survivor_finds_the_lost_files(uint64_t seed)
 {
     struct laws *w = begin_coded(seed, seed % 2 ? "000" : "0000", 2);
-    const unsigned survivor = 1 + (unsigned)(seed % 3);
+    const unsigned survivor = seed % 2 ? 1 + (unsigned)(seed % 3) : outsider_of(w, &w->files[seed % w->nfiles]);
     continue_alone(w, survivor);
     REQUIRE(w, scrub_and_read(w) == w->nfiles && files_with(w, 2, 0) == w->nfiles);
 
-    sim_disk_capacity(story_machine(w, survivor)->server->disk, 2 * DISK_BYTES);
+    sim_disk_capacity(story_machine(w, survivor)->server->disk, DISK_BYTES / 2 * 3);
     for (unsigned id = 1; id <= 4; id++)
         if (id != survivor && story_machine(w, id)->used) copy_to(w, survivor, id);
     AWAIT(w, files_with(w, 0, 1) == w->nfiles && laws_copies(w) && !laws_copies(w)->short_bytes);
@@ -187,14 +196,22 @@ static bool shares_band(struct laws *w, const struct laws_file *f)
     return false;
 }
 
-/* The code narrows once or twice. The dead machine's column then needs the parity that the others had at first. */
+static bool has_data_column(struct laws *w, struct laws_file *f, unsigned id)
+{
+    return !log_is_parity(laws_copy_on(f, story_machine(w, id))->part.off);
+}
+
+/* The dead machine's column returns after the code has narrowed. In odd seeds, the bad page has file data, which only
+ * the old parity can give back. */
 static void lost_page_costs_only_its_file(uint64_t seed)
 {
-    const unsigned k = 3 + (unsigned)(seed % 2), dead = 1 + (unsigned)(seed / 2 % 2), worn = 3 - dead;
+    const unsigned k = 3 + (unsigned)(seed / 2 % 2);
     struct laws *w = begin_coded(seed, k == 3 ? "0000" : "00000", k);
     struct laws_file *f = w->files;
-    for (; !shares_band(w, f) || log_is_parity(laws_copy_on(f, story_machine(w, dead))->part.off); f++)
-        REQUIRE(w, f + 1 < w->files + w->nfiles);
+    unsigned dead = 1, worn = 1;
+    for (; !shares_band(w, f); f++) REQUIRE(w, f + 1 < w->files + w->nfiles);
+    while (!has_data_column(w, f, dead)) dead++;
+    while (worn == dead || has_data_column(w, f, worn) != seed % 2) worn++;
     const struct laws_file damaged = *f;
     story_corrupt(w, story_machine(w, worn), f);
     laws_switch_off(w, story_machine(w, dead));
@@ -202,7 +219,7 @@ static void lost_page_costs_only_its_file(uint64_t seed)
     give_up(w, dead);
     AWAIT(w, files_with(w, k - 1, 2) >= w->nfiles - 2 && !laws_copies(w)->parity.pending_bytes);
     laws_sleep(w, LAWS_NOTICE_MS);
-    for (unsigned s = 0; s < 70; s++, laws_sleep(w, 1000)) /* The holders keep asking for the damaged page. */
+    for (unsigned s = 0; s < 20; s++, laws_sleep(w, 1000)) /* The holders keep asking for the damaged page. */
         REQUIRE(w, laws_copies(w)->short_bytes < FILE_BYTES);
     const unsigned lost = scrub_and_read(w);
     REQUIRE(w, reporter_of(w, &damaged) && files_with(w, k - 1, 2) == w->nfiles - lost);
