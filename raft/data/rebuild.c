@@ -42,7 +42,7 @@ struct rebuild {
     bool is_doubtful;      /* The band has fewer than K whole columns. */
     bool is_surveying, has_waited;
     const struct rebuild *surveyor; /* for whose survey it waits */
-    bool may_return; /* The silent members could still supply the part. */
+    bool may_return;                /* The silent members could still supply the part. */
     bool is_advancing;
 
     /* The attempt with one code. */

@@ -9,8 +9,10 @@
 
 #include <stdio.h>
 
+#include "base/format.h"
 #include "raft/core/thinning.h"
 #include "raft/log/damage/redundancy.h"
+#include "raft/log/stores/store_change.h"
 
 static struct raft_event event(struct node *n, enum raft_event_kind kind)
 {
@@ -100,14 +102,16 @@ static void role_changed(struct node *n)
     n->sm.role(n->sm.arg, n->role, n->term, n->leader);
 }
 
-/* No leader could rebuild a sole voter. */
-static void set_redundancy(struct node *n)
+static bool is_sole_voter(const struct node *n)
 {
     const struct raft_members *members = raft_members_now(n->core);
     bool alone = !members->joint && raft_members_find(members, n->cfg.id) >= 0;
     for (uint32_t i = 0; i < members->n; i++) alone &= (members->seat[i] == RAFT_VOTING) == (members->m[i].id == n->cfg.id);
-    log_set_redundant(n->log, alone);
+    return alone;
 }
+
+/* No leader could rebuild a sole voter. */
+static void set_redundancy(struct node *n) { log_set_redundant(n->log, is_sole_voter(n)); }
 
 /* kind, proposal: of the entry that was proposed, if any. */
 static void carry_out(struct node *n, const struct raft_update *up, enum raft_kind kind, struct blob *proposal)
@@ -674,6 +678,14 @@ int node_new(struct disk *disk, struct net *net, struct clock *clock, const stru
         node_free(n);
         *out = NULL;
         return -EINVAL;
+    }
+    if (is_sole_voter(n) && log_store_ahead(n->log)) {
+        buf_printf(why, "the data disk %s has newer file data than this data directory, which must be an older copy. Put "
+                   "the newest data directory back. To continue from this copy instead, run `quorumfs recover "
+                   "--from-survivor` with it", log_store_ahead(n->log));
+        node_free(n);
+        *out = NULL;
+        return -ESTALE;
     }
     node__peers_fit(n);
     if (stray)

@@ -10,6 +10,7 @@
 #include "raft/log/log_priv.h"
 #include "raft/node/node_priv.h"
 #include "sim/scene.h"
+#include "sim/stores.h"
 
 enum { SEGMENT_BYTES = 64 * KIB, VALUE_MAX = 90000, PENDING = 1, SETTLE_MS = 4000 };
 
@@ -484,6 +485,54 @@ static void a_torn_write_is_not_restored(uint64_t seed)
     sim_cluster_free(cluster);
 }
 
+/* ---- an older data directory ---- */
+
+static void use_disk(struct sim_disk *disk)
+{
+    server->disk = disk;
+    server->gate.disk = sim_disk_door(disk);
+}
+
+static void move_values_to_store(void)
+{
+    for (unsigned i = 0; i < VALUES; i++) scene_put(cluster, key_of(i).text, contents + i, sizes[i]);
+    for (unsigned i = 0; i < 4; i++) scene_put(cluster, "filler", contents, VALUE_MAX);
+    write_checkpoint();
+    sim_sleep(cluster, SETTLE_MS);
+}
+
+/* The store's marker is as old as the copy, one start newer, or so much newer that the store is adopted. */
+static void an_older_data_directory_is_refused(uint64_t seed)
+{
+    struct sim_options o = scene_options(seed, "an older data directory");
+    o.members = 1;
+    o.node = (struct node_config){.log = {.segment_bytes = SEGMENT_BYTES, .cache_bytes = 1, .trail_bytes = 1}};
+    cluster = sim_cluster_new(&o);
+    server = cluster->servers;
+    sim_server_add_store(server, 64 * (uint64_t)MIB);
+    sim_server_start(cluster, 0);
+    move_values_to_store();
+    struct sim_disk *older = sim_disk_cut(server->disk, sim_clock(cluster->world, 0), NULL), *newest = server->disk;
+    for (unsigned restarts = seed % 4; restarts; restarts--) {
+        sim_server_end(cluster, 0, SIM_KILLED);
+        start();
+        sim_sleep(cluster, SETTLE_MS);
+    }
+    for (size_t i = 0; i < sizeof contents; i++) contents[i] = (uint8_t)(prng_u64(&cluster->rng) | 1);
+    move_values_to_store();
+    sim_server_end(cluster, 0, SIM_KILLED);
+
+    use_disk(older);
+    server->may_end = true;
+    assert_int_equal(sim_server_try_start(cluster, 0), -ESTALE);
+    assert_non_null(strstr(server->last_words, "has newer file data"));
+    use_disk(newest);
+    sim_disk_free(older);
+    start();
+    assert_int_equal(unreadable_bytes(), 0);
+    sim_cluster_free(cluster);
+}
+
 #define SCENARIOS(X)                                                                                                   \
     X(any_block_costs_only_its_data)                                                                                   \
     X(a_run_in_the_log_costs_only_its_data)                                                                            \
@@ -501,6 +550,7 @@ static void a_torn_write_is_not_restored(uint64_t seed)
     X(a_run_at_the_start_of_an_earlier_log_is_survived)                                                                \
     X(earlier_errors_do_not_hide_new_damage)                                                                           \
     X(damage_that_fences_a_member_counts_once)                                                                         \
+    X(an_older_data_directory_is_refused)                                                                              \
     X(a_torn_write_is_not_restored)
 
 #define DEFINE(name)                                                                                                   \

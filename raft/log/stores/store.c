@@ -79,6 +79,13 @@ uint64_t log_adopted_bytes(const struct log *log)
     return bytes;
 }
 
+const char *log_store_ahead(const struct log *log)
+{
+    for (uint32_t i = 0; i < log->stores.nknown; i++)
+        if (log->stores.known[i]->is_ahead) return log->stores.known[i]->path;
+    return NULL;
+}
+
 bool log_may_regain_data(const struct log *log)
 {
     for (uint32_t i = 0; i < log->stores.nknown; i++) {

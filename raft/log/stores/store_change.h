@@ -30,4 +30,8 @@ bool log_was_in_cluster(struct slice meta, uint64_t cluster_id);
 struct node;
 struct log *node_log(struct node *n);
 
+/* Returns the path of a store on which log_open() has found data of entries after the end of the log, or NULL. If no
+ * other voter can supply those entries, the data directory is an older copy, and running would delete that data. */
+const char *log_store_ahead(const struct log *log);
+
 #endif

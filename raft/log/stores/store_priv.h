@@ -66,6 +66,7 @@ struct store {
     struct store_dir *dir; /* NULL while it is absent */
     bool readable;
     bool has_new_salt;
+    bool is_ahead; /* see log_store_ahead() */
     bool was_worn; /* in an earlier process, and it has not been attached since */
     bool trusted;  /* its data counts as present */
     bool swept;    /* it is absent, and compaction removes those of its pieces that are dead */

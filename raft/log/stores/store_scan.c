@@ -296,6 +296,7 @@ static bool take_batch(struct store_dir *d, struct seg *s, uint32_t page, struct
             raft__store_dir_forked(d);
             continue;
         }
+        d->store->is_ahead |= log->stores.opening && r.index > log->last;
         if (d->store->adopted && r.index > raft__trusted(log)) {
             d->scan_after = r.index;
             return false;

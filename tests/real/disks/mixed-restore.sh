@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # limit: 300
-# A data disk that has run with another copy of the data directory is left alone. The SSD cache of one `recover` gives no
-# wrong bytes after another one.
+# A data disk that has run with another copy of the data directory is left alone, and so is one that is newer than it. The
+# SSD cache of one `recover` gives no wrong bytes after another one.
 # shellcheck source=tests/real/lib/copies.sh
 . "$TOP/tests/real/lib/copies.sh"
 losetup --find >/dev/null 2>&1 || skip "there is no loop device"
@@ -71,6 +71,21 @@ restore tuesday monday
 start ok
 has_keys old
 end 1
+
+for newer in wednesday thursday; do
+    say "the data directory is from monday, and the data disk from $newer"
+    restore monday $newer
+    expect 1 "has newer file data" timeout 30 "$QFS" node --id 1 --data "$D/n1" --listen "$(addr 1)" --store "$store"
+    diff -r $newer/store "$store"
+done
+
+say "a recovery continues from the older data directory, and keeps the newer data"
+recover
+start failed
+has_keys old
+logged n1 "newer writes than the recovered cluster"
+end 1
+diff -r thursday/store "$store"
 
 say "two recoveries of one backup"
 restore monday monday
