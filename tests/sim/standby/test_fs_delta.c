@@ -373,6 +373,28 @@ static void an_increment_after_a_scheduled_snapshot_has_the_omitted_volume(void 
     site_free(&s);
 }
 
+/* A rollback relies on this mark. Without it, it would take the volume for an empty one and delete its files. */
+static void a_scan_marks_only_the_omitted_volume(void **state)
+{
+    struct site s = site_new();
+    change(&s, (struct kv_op){
+                   .code = KV_VOLUME_CREATE_WITH, .ino = FS_ROOT_INO, .name = slice_str("v"), .flags = KV_UNSCHEDULED});
+    for (unsigned scheduled = 0; scheduled < 2; scheduled++) {
+        const uint32_t id = scheduled ? take_scheduled(&s) : take(&s);
+        const struct kv_op scan = {.code = KV_SNAPSHOT_SCAN, .off = KV_SNAPSHOT_NAMED | id, .len = UINT16_MAX};
+        struct kv__result result = {0};
+        struct kv_scan_record record;
+        unsigned marks = 0;
+        kv__query(s.store, &scan, NULL, &result);
+        assert_int_equal(result.reply.status, 0);
+        for (struct reader in = reader_of(result.reply.data); kv_scan_record_next(&in, &record);)
+            marks += record.kind == KV_SCAN_XATTR && slice_eq(record.name, slice_str(KV_SNAPSHOT_EXCLUDED_XATTR));
+        assert_int_equal(marks, scheduled);
+        kv__result_free(&result);
+    }
+    site_free(&s);
+}
+
 static void an_earlier_level_refuses_to_omit_a_volume(void **state)
 {
     struct site s = site_new();
@@ -479,7 +501,8 @@ int main(void)
                                        cmocka_unit_test(no_record_hides_an_old_volume),
                                        cmocka_unit_test(no_import_changes_a_scheduled_snapshot),
                                        cmocka_unit_test(an_increment_after_a_scheduled_snapshot_has_the_omitted_volume),
-                                       cmocka_unit_test(an_earlier_level_refuses_to_omit_a_volume),
+                                       cmocka_unit_test(a_scan_marks_only_the_omitted_volume),
+        cmocka_unit_test(an_earlier_level_refuses_to_omit_a_volume),
                                        cmocka_unit_test(a_returning_volume_stays_without_snapshots),
                                        cmocka_unit_test(a_volume_gets_snapshots_if_the_source_has_them),
                                        cmocka_unit_test(a_standby_charges_the_same_owners_for_links)};
