@@ -502,7 +502,7 @@ int main(void)
                                        cmocka_unit_test(no_import_changes_a_scheduled_snapshot),
                                        cmocka_unit_test(an_increment_after_a_scheduled_snapshot_has_the_omitted_volume),
                                        cmocka_unit_test(a_scan_marks_only_the_omitted_volume),
-        cmocka_unit_test(an_earlier_level_refuses_to_omit_a_volume),
+                                       cmocka_unit_test(an_earlier_level_refuses_to_omit_a_volume),
                                        cmocka_unit_test(a_returning_volume_stays_without_snapshots),
                                        cmocka_unit_test(a_volume_gets_snapshots_if_the_source_has_them),
                                        cmocka_unit_test(a_standby_charges_the_same_owners_for_links)};
