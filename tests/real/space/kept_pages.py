@@ -229,7 +229,7 @@ class Kept(unittest.TestCase):
             pages = mmap.mmap(self.fd, 0)
             pages.find(b"absent")
             for at in range(0, size, PAGE):
-                pages[at] = ord("s")
+                pages[at:at + PAGE] = b"s" * PAGE  # While the mount has locks, it keeps only the changed bytes.
                 progress[:] = (at + PAGE).to_bytes(8, "little")
                 if at % MIB == 0:
                     ctypes.CDLL(None).fsync(self.fd)
