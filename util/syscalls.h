@@ -11,9 +11,9 @@ struct mount_attr;
 
 static inline int sys_pidfd_open(pid_t pid) { return (int)syscall(SYS_pidfd_open, pid, 0); }
 
-static inline int sys_open_tree(const char *path, unsigned flags)
+static inline int sys_open_tree(int dir, const char *path, unsigned flags)
 {
-    return (int)syscall(SYS_open_tree, AT_FDCWD, path, flags);
+    return (int)syscall(SYS_open_tree, dir, path, flags);
 }
 
 static inline int sys_mount_setattr(int tree, const struct mount_attr *attr, size_t size)

@@ -18,7 +18,7 @@
 
 static int move(int dir, const struct helper_order *order)
 {
-    int to = inspector__open_node(order->destination.node, O_PATH);
+    int to = inspector__open_node(AT_FDCWD, order->destination.node, O_PATH);
     int result = to < 0 ? -1 : renameat(dir, order->target.path, to, order->destination.path), err = errno;
     if (to >= 0) close(to);
     errno = err;
@@ -28,7 +28,7 @@ static int move(int dir, const struct helper_order *order)
 static int open_and_close(int dir, const struct helper_place *place)
 {
     const int flags = O_WRONLY | O_NONBLOCK | O_CLOEXEC;
-    int fd = place->path[0] ? openat(dir, place->path, flags | O_NOFOLLOW) : inspector__open_node(place->node, flags);
+    int fd = place->path[0] ? openat(dir, place->path, flags | O_NOFOLLOW) : inspector__open_node(AT_FDCWD, place->node, flags);
     return fd < 0 ? -1 : close(fd);
 }
 
@@ -57,7 +57,7 @@ static int call(int dir, const struct helper_order *order)
 /* Returns an errno. */
 static int carry_out(const struct helper_order *order)
 {
-    int dir = inspector__open_node(order->target.node, O_PATH);
+    int dir = inspector__open_node(AT_FDCWD, order->target.node, O_PATH);
     int err = dir >= 0 && call(dir, order) == 0 ? 0 : errno;
     if (dir >= 0) close(dir);
     return err;
@@ -89,7 +89,7 @@ static int enter(int tree, dev_t device)
 int helper__run(const void *arg)
 {
     const struct helper_config *config = arg;
-    int tree = sys_open_tree(config->point, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_NO_AUTOMOUNT);
+    int tree = sys_open_tree(AT_FDCWD, config->point, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_NO_AUTOMOUNT);
     if (tree < 0) return -errno;
     __atomic_store_n(config->thread, gettid(), __ATOMIC_SEQ_CST);
     int err = enter(tree, config->device);

@@ -80,9 +80,7 @@ static uint64_t split(struct slice dentry, char name[FS_NAME_MAX + 1])
 
 uint64_t mount__dentry_locate(const struct dentries *d, uint64_t ino, char name[FS_NAME_MAX + 1])
 {
-    struct inode_key storage;
-    struct slice dentry = find_name(d, ino, &storage);
-    return dentry.n ? split(dentry, name) : 0;
+    return mount__dentry_choose(d, ino, 0, 0, name);
 }
 
 uint64_t mount__dentry_choose(const struct dentries *d, uint64_t ino, uint64_t preferred, uint64_t avoided,
@@ -135,8 +133,7 @@ bool mount__dentry_drop(struct mount *m, uint64_t ino, struct notice *notice)
     struct inode_key storage;
     struct slice dentry = take_name(&m->nodes.dentries, ino, &storage);
     if (dentry.n == 0) return false;
-    notice->ino = load_u64(dentry.p);
-    memcpy(notice->name, dentry.p + INO_SIZE, dentry.n - INO_SIZE);
+    notice->ino = split(dentry, notice->name);
     mount__notify(m, notice);
     return true;
 }

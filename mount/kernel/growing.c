@@ -3,8 +3,6 @@
 
 #include "mount/state.h"
 
-static void on_advised(struct mount *m, const struct notice *notice) {}
-
 /* Closing the copy can wait for a request that needs a notifier thread itself, as a reload can. */
 void mount__growing_note_size(struct request *r, uint64_t size)
 {
@@ -16,6 +14,5 @@ void mount__growing_note_size(struct request *r, uint64_t size)
     h->is_advised = true;
     mount__notify(m, &(struct notice){.ino = mount__shown_inode(&m->root, h->node->ino),
                                       .advise = m->device,
-                                      .caller = fuse_req_ctx(r->req)->pid,
-                                      .done = on_advised});
+                                      .caller = fuse_req_ctx(r->req)->pid});
 }

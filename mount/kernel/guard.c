@@ -4,7 +4,7 @@
  * process. If the process is killed then, the blocked thread keeps /dev/fuse open, so the kernel never fails that
  * request and both sides hang. Two measures break the cycle:
  *
- *  - Notifier threads have their own descriptor tables and use a clone of the device, so they do not hold the main
+ *  - Notifier threads have a descriptor table of their own and use a clone of the device, so they do not hold the main
  *    descriptor open.
  *  - When the other threads have died, a small child process closes the last copy of the main descriptor, which fails
  *    the requests that the mount has already read. Some lookups need a reply first (nested.h). The child then fails

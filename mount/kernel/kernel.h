@@ -37,9 +37,9 @@ struct node {
     int64_t checked_ctime;          /* in the last GETATTR reply */
     bool acl_read;                  /* the kernel has been given an ACL or a capability */
     bool executed;                  /* one of the `opens` is for execve(2); only with -o inotify */
-    bool evicting;                  /* mount__order_evict_pages() is in progress */
     uint8_t prunes;                 /* attempts to drop its unused names (dentry.c) */
     struct pages pages;             /* of a regular file */
+    struct mapping *mapping;        /* while it is open (mappings.h), or NULL */
     struct permissions permissions; /* Use mount__node_permissions(). */
     struct mount_check *check;      /* in progress, or NULL */
     unsigned refreshes;             /* notifications in flight that a check has to wait for */
@@ -100,8 +100,8 @@ struct notice {
     struct request *request;     /* waits for the notice; NULL if there is none or it was cancelled */
     int (*run)(const void *arg); /* if not NULL: other work that can wait for this mount; returns the status */
     const void *arg;
-    void (*then)(void *arg); /* of mount__order_forced() */
-    void (*done)(struct mount *m, const struct notice *notice);
+    void (*then)(void *arg);                                    /* of mount__order_notify() */
+    void (*done)(struct mount *m, const struct notice *notice); /* or NULL */
     int status;
     bool timed_out; /* It has stopped waiting for another thread. */
 };
@@ -113,16 +113,15 @@ struct guard {
     int threads_alive; /* the write end of a pipe that it watches */
 };
 
-enum { OPENERS_MAX = 16 };
-
 struct notifier {
     struct guard guard;
     int event; /* eventfd: readable while the done list is not empty */
     pthread_t threads[NOTIFIERS_MAX + URGENT_NOTIFIERS_MAX];
-    unsigned n, under; /* threads; notifications under way */
+    unsigned n, busy;  /* threads */
+    unsigned under;    /* notifications under way */
     unsigned ordinary; /* threads that are delivering a notice that is not urgent */
     bool stop;
-    pthread_mutex_t lock; /* guards ordinary, stop, todo, done */
+    pthread_mutex_t lock; /* guards n, busy, ordinary, stop, todo, done */
     pthread_cond_t wake;
     struct list todo, done;
     atomic_bool any_done;
@@ -131,8 +130,6 @@ struct notifier {
     struct list probes; /* short_reads.h */
     unsigned nprobes;
     bool opens_nodes; /* This process may open inodes by file handle. */
-
-    _Atomic pid_t openers[OPENERS_MAX]; /* the threads that are opening a file to flush it (flush.h), or 0 */
 };
 
 /* node.c */
@@ -197,9 +194,6 @@ bool mount__alias_possible(struct mount *m, uint64_t id);
 /* These translate a request's node ids before its call and after it. The result is `reply` or `copy`. */
 void mount__alias_remove(struct request *r);
 const struct kv_reply *mount__alias_restore(struct request *r, const struct kv_reply *reply, struct kv_reply *copy);
-
-/* size.c. It sends requests to this mount, so only a notifier thread may call it. */
-void mount__size_reload(pid_t caller, dev_t device, uint64_t ino);
 
 /* guard.c. If mount__guard_start() fails, g->device still works, but without the protection. */
 int mount__guard_start(struct mount *m, int session_fd);

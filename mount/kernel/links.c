@@ -46,12 +46,7 @@ void mount__links_found(const struct request *r)
 
 static bool is_in_doubt(const struct node *n) { return n && n->lookups && n->permissions.doubted; }
 
-static struct finding finding_at(const struct buf *findings, size_t offset)
-{
-    struct finding f;
-    memcpy(&f, findings->p + offset, sizeof f);
-    return f;
-}
+static const struct finding *finding_at(const struct buf *findings, size_t at) { return (void *)(findings->p + at); }
 
 static void remove_finding(struct buf *findings, size_t offset)
 {
@@ -74,7 +69,7 @@ struct node *mount__links_at_risk(const struct request *r, const struct node *ch
     struct buf *findings = &r->m->nodes.links_at_risk;
     for (size_t offset = findings->n; offset;) {
         offset -= sizeof(struct finding);
-        const struct finding f = finding_at(findings, offset);
+        const struct finding f = *finding_at(findings, offset);
         struct node *n = mount__node_find(r->m, f.ino);
         bool own = f.thread == fuse_req_ctx(r->req)->pid;
         if (!is_in_doubt(n) || (own && n == checked)) {
@@ -90,7 +85,7 @@ struct node *mount__links_at_risk(const struct request *r, const struct node *ch
 pid_t mount__links_finder(const struct mount *m, uint64_t name)
 {
     for (size_t end = m->nodes.links_at_risk.n; end; end -= sizeof(struct finding)) {
-        const struct finding f = finding_at(&m->nodes.links_at_risk, end - sizeof f);
+        const struct finding f = *finding_at(&m->nodes.links_at_risk, end - sizeof f);
         if (f.name == name) return f.thread;
     }
     return 0;

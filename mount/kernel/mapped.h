@@ -18,13 +18,8 @@ bool mount__mapped_accept_read(struct request *r, void (*resend)(struct request 
 bool mount__mapped_allows_fault(const struct request *r);
 
 /* Makes the kernel write back its dirty pages from r->off on, and calls resume(). Some kernels do not wait for the
- * writes that they had already started, which the second function finds. */
+ * writes that they had already started (mount__pages_are_in_flight()). */
 void mount__mapped_flush(struct request *r, void (*resume)(struct request *r));
-bool mount__mapped_is_writing(const struct request *r);
-/* Answers a GETXATTR of MOUNT_WRITE_BACK_XATTR. */
-void mount__mapped_flush_all(struct request *r);
-/* Does the same work for kept_watch_write_backs(). */
-void mount__mapped_flush_for_leader(void *mount);
 
 /* Writes back the dirty pages in `data` at r->off, except for overwritten bytes, and replies. Pages that the cluster
  * refuses are kept (cache/kept.h). */

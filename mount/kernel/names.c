@@ -22,9 +22,7 @@ static uint64_t parent_in(const struct buf *dentry) { return load_u64(dentry->p)
 
 static struct loans_name name_in(const struct buf *dentry)
 {
-    const size_t parent_size = sizeof(uint64_t);
-    return (struct loans_name){mount__inode_of(parent_in(dentry)),
-                               slice_of(dentry->p + parent_size, dentry->n - parent_size)};
+    return (struct loans_name){mount__inode_of(parent_in(dentry)), mount__dentry_name(buf_slice(dentry))};
 }
 
 /* A change or an expiry through one of the kernel's inodes for a directory leaves the names of the other as they are.

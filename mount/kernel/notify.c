@@ -2,9 +2,12 @@
  *
  * The kernel takes page or directory locks for these notifications. A request that waits for the cluster may hold those
  * locks, so each notification in flight gets a thread, up to NOTIFIERS_MAX. The threads write directly to the device
- * (see guard.c for why they bypass libfuse). Completion callbacks run on the loop. */
+ * (see guard.c for why they bypass libfuse). Completion callbacks run on the loop.
+ *
+ * The loop starts only the first thread, and the last idle one starts the next, so all share one descriptor table. */
 #include "mount/caller/thread.h"
 #include "mount/kernel/core_dump.h"
+#include "mount/kernel/inspector.h"
 #include "mount/state.h"
 #include "util/fatal.h"
 #include "util/signals.h"
@@ -115,14 +118,13 @@ static void deliver(struct notifier *t, struct notice *n)
         n->timed_out |= !readers__outwait(&t->readers, n->ino);
     }
     if (n->size) raise_size(device, n);
-    if (n->reload) mount__size_reload(n->caller, n->reload, n->ino);
+    if (n->reload) thread__with_descriptor(n->caller, n->reload, n->ino, inspector__reload_size, NULL);
     if (n->advise) thread__with_copy(n->caller, n->advise, n->ino, stop_read_ahead);
 }
 
 static void *run(void *arg)
 {
     struct notifier *t = arg;
-    mount__guard_enter_thread(&t->guard, t->event);
     pthread_mutex_lock(&t->lock);
     while (!t->stop) {
         struct notice *n = list_empty(&t->todo) ? NULL : container_of(t->todo.next, struct notice, link);
@@ -132,10 +134,13 @@ static void *run(void *arg)
         }
         list_remove(&n->link);
         t->ordinary += !n->urgent;
+        if (++t->busy == t->n && t->n < NOTIFIERS_MAX + URGENT_NOTIFIERS_MAX)
+            t->n += pthread_create(&t->threads[t->n], NULL, run, t) == 0;
         pthread_mutex_unlock(&t->lock);
         deliver(t, n);
         pthread_mutex_lock(&t->lock);
         t->ordinary -= !n->urgent;
+        t->busy--;
         list_push_back(&t->done, &n->link);
         atomic_store(&t->any_done, true);
         eventfd_write(t->event, 1);
@@ -144,12 +149,19 @@ static void *run(void *arg)
     return NULL;
 }
 
+static void *run_first(void *arg)
+{
+    struct notifier *t = arg;
+    mount__guard_enter_thread(&t->guard, t->event);
+    return run(t);
+}
+
 /* Signals are for the loop's thread. */
 static int start(struct notifier *t)
 {
     sigset_t all = signals_all_but_faults(), old;
     pthread_sigmask(SIG_SETMASK, &all, &old);
-    int err = pthread_create(&t->threads[t->n], NULL, run, t);
+    int err = pthread_create(&t->threads[0], NULL, run_first, t);
     pthread_sigmask(SIG_SETMASK, &old, NULL);
     t->n += err == 0;
     return -err;
@@ -165,9 +177,9 @@ void mount__notify(struct mount *m, const struct notice *notice)
         n->request->phase = REQUEST_NOTICE;
         n->request->notice = n;
     }
-    int err = t->under >= t->n && t->n < NOTIFIERS_MAX + t->nprobes ? start(t) : 0;
     t->under++;
     pthread_mutex_lock(&t->lock);
+    const int err = t->n ? 0 : start(t);
     (n->urgent ? list_push_front : list_push_back)(t->n ? &t->todo : &t->done, &n->link);
     if (t->n == 0) {
         n->status = err;
@@ -178,27 +190,19 @@ void mount__notify(struct mount *m, const struct notice *notice)
     pthread_mutex_unlock(&t->lock);
 }
 
-static struct notice *take_done(struct notifier *t)
-{
-    eventfd_t count;
-    pthread_mutex_lock(&t->lock);
-    struct list *l = list_pop_front(&t->done);
-    if (list_empty(&t->done)) {
-        atomic_store(&t->any_done, false);
-        eventfd_read(t->event, &count);
-    }
-    pthread_mutex_unlock(&t->lock);
-    return container_of(l, struct notice, link);
-}
-
 void mount__notify_collect(struct mount *m)
 {
     struct notifier *t = &m->notifier;
     while (atomic_load(&t->any_done)) {
-        struct notice *n = take_done(t);
+        pthread_mutex_lock(&t->lock);
+        struct notice *n = container_of(t->done.next, struct notice, link);
+        list_remove(&n->link);
+        atomic_store(&t->any_done, !list_empty(&t->done));
+        if (list_empty(&t->done)) eventfd_read(t->event, &(eventfd_t){0});
+        pthread_mutex_unlock(&t->lock);
         t->under--;
         m->stats.timer_waits += n->timed_out && n->request;
-        n->done(m, n);
+        if (n->done) n->done(m, n);
         free(n);
     }
 }

@@ -6,6 +6,7 @@
 #include "mount/kernel/caching.h"
 #include "mount/kernel/checks.h"
 #include "mount/kernel/installer.h"
+#include "mount/kernel/mappings.h"
 #include "mount/kernel/short_reads.h"
 #include "mount/proc_status.h"
 #include "mount/state.h"
@@ -83,7 +84,7 @@ static void on_refreshed(struct mount *m, const struct notice *notice)
     mount__node_unpin(m, notice->node);
 }
 
-static void notify_pages(struct mount *m, struct node *n, struct notice *notice)
+void mount__order_notify(struct mount *m, struct node *n, struct notice *notice)
 {
     notice->node = n;
     notice->ino = n->ino;
@@ -99,7 +100,7 @@ static void submit(struct request *r, struct notice *notice)
 {
     check(!holds_page_lock(r));
     notice->request = r;
-    notify_pages(r->m, r->node, notice);
+    mount__order_notify(r->m, r->node, notice);
 }
 
 /* The functions named awaits_*() return true if the request has to wait. */
@@ -122,16 +123,6 @@ void mount__refresh(struct request *r, struct refresh plan, void (*resume)(struc
     if (!awaits_refresh(r, plan)) mount__order_advance(r);
 }
 
-void mount__order_refresh(struct mount *m, struct node *n, const struct fs_attr *attr, struct refresh plan,
-                          uint64_t shrinks, void (*then)(void *arg), void *arg)
-{
-    struct notice notice = {.drop = plan.drop, .version = attr->version, .shrinks = shrinks, .then = then, .arg = arg};
-    check(!n->check && !plan.reload);
-    if (!plan.drop && !plan.raise) return then(arg);
-    if (plan.raise) notice.size = attr->size;
-    notify_pages(m, n, &notice);
-}
-
 void mount__refresh_range(struct request *r, uint64_t off, uint64_t len, void (*resume)(struct request *r))
 {
     if (len == 0 || !pages__cached(&r->node->pages)) return resume(r);
@@ -139,16 +130,6 @@ void mount__refresh_range(struct request *r, uint64_t off, uint64_t len, void (*
     bool extends = off + len > r->node->pages.size_min;
     begin(r, ORDER_RESUME, resume);
     submit(r, &(struct notice){.drop = true, .extends = extends, .off = start, .len = off + len - start});
-}
-
-static void end_eviction(void *node) { ((struct node *)node)->evicting = false; }
-
-/* With a length, the notice neither delays a check nor counts as a complete drop. */
-void mount__order_evict_pages(struct mount *m, struct node *n)
-{
-    if (n->evicting || n->check) return;
-    n->evicting = true;
-    notify_pages(m, n, &(struct notice){.drop = true, .len = INT64_MAX, .then = end_eviction, .arg = n});
 }
 
 /* ---- permissions ---- */
@@ -431,21 +412,14 @@ static bool may_ignore_installer(const struct request *r)
     return r->installer.is_done && !uses_size(r) && !has_readers(r->m, r->node);
 }
 
-/* The kernel must ignore this reply, because the mtime of the previous flush would make it drop all pages. */
-static bool is_from_opener(const struct request *r)
-{
-    for (unsigned at = 0; at < OPENERS_MAX; at++)
-        if (caller_of(r) && r->m->notifier.openers[at] == caller_of(r)) return true;
-    return false;
-}
-
 void mount__order_getattr(struct request *r, const struct fs_attr *attr, void (*resend)(struct request *r))
 {
     struct mount_check *own = mount__check_of_thread(r->m, caller_of(r));
     r->attr = *attr;
     r->node = mount__node_get(r->m, attr->ino);
     if (own) return answer_inspector(r, own);
-    if (S_ISREG(attr->mode) && is_from_opener(r)) {
+    /* The kernel must ignore this reply, because the mtime of the previous flush would make it drop all pages. */
+    if (S_ISREG(attr->mode) && mount__batch_of(r)) {
         mount__order_invalidate(r->m, attr->ino);
         return mount__reply_attr(r, &r->attr, 0);
     }
@@ -499,7 +473,7 @@ void mount__order_forced(struct mount *m, const struct fs_attr *attr, pid_t thre
     record_forced(m, n, attr, &(struct kv_op){.code = KV_SETATTR}, thread);
     if (!grows) return send(arg);
     notice.shrinks = n->pages.shrinks;
-    notify_pages(m, n, &notice);
+    mount__order_notify(m, n, &notice);
 }
 
 void mount__order_before_lookup(struct request *r, void (*send)(struct request *r))

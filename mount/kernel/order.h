@@ -66,11 +66,8 @@ void mount__order_after_check(struct request *r, void (*resume)(struct request *
 /* Makes the kernel ask for the attributes and ACLs again, and discard the replies to its pending requests. It never
  * blocks. Returns false if the kernel does not have the inode. */
 bool mount__order_invalidate(struct mount *m, uint64_t id);
-/* Starts to drop the kernel's pages of the file, unless that or a check is in progress. Nothing waits for it. */
-void mount__order_evict_pages(struct mount *m, struct node *n);
-/* Like mount__refresh(), but without a request. No check of the node may be in progress. */
-void mount__order_refresh(struct mount *m, struct node *n, const struct fs_attr *attr, struct refresh plan,
-                          uint64_t shrinks, void (*then)(void *arg), void *arg);
+/* Sends a notice about the pages that no request waits for, and records its effect before then() runs. */
+void mount__order_notify(struct mount *m, struct node *n, struct notice *notice);
 /* Both work on r->node and call resume() afterwards, at once if there is nothing to do. mount__refresh() needs the
  * current attributes in r->attr, and in r->shrinks the value that pages.shrinks had before they were fetched. */
 void mount__refresh(struct request *r, struct refresh plan, void (*resume)(struct request *r));

@@ -2,37 +2,35 @@
 #include "mount/kernel/originals.h"
 
 #define GROUP_BLOCKS 64U
+#define GROUP_BYTES  ((uint64_t)GROUP_BLOCKS * ORIGINAL_BYTES)
 
 struct block {
     uint64_t generation;
     uint8_t bytes[ORIGINAL_BYTES];
 };
 
-static struct slice key_of(uint8_t key[sizeof(uint64_t)], uint64_t off)
+/* Returns the value, which may be unaligned in memory, or NULL. */
+static const uint8_t *get(const struct omap *map, uint64_t number)
 {
-    store_be64(key, off / ORIGINAL_BYTES);
-    return slice_of(key, sizeof off);
+    uint8_t key[sizeof number];
+    struct slice value;
+    store_be64(key, number);
+    return map && omap_get(map, slice_of(key, sizeof key), &value) ? value.p : NULL;
 }
 
-/* Returns the stored block that contains the offset, which may be unaligned in memory, or NULL. */
-static const uint8_t *find(const struct originals *o, uint64_t off)
+static void put(struct omap **map, uint64_t number, struct slice value)
 {
-    uint8_t key[sizeof off];
-    struct slice value;
-    return o->blocks && omap_get(o->blocks, key_of(key, off), &value) ? value.p : NULL;
+    uint8_t key[sizeof number];
+    store_be64(key, number);
+    if (!*map) *map = omap_new();
+    omap_put(*map, slice_of(key, sizeof key), value);
 }
 
-/* Returns the checksums of the group that contains the offset, which may be unaligned in memory, or NULL. */
-static const uint8_t *find_sums(const struct originals *o, uint64_t off)
-{
-    uint8_t key[sizeof off];
-    struct slice value;
-    return o->sums && omap_get(o->sums, key_of(key, off / GROUP_BLOCKS), &value) ? value.p : NULL;
-}
+static const uint8_t *find(const struct originals *o, uint64_t off) { return get(o->blocks, off / ORIGINAL_BYTES); }
 
 static uint32_t stored_sum(const struct originals *o, uint64_t off)
 {
-    const uint8_t *sums = find_sums(o, off);
+    const uint8_t *sums = get(o->sums, off / GROUP_BYTES);
     return sums ? load_u32(sums + off / ORIGINAL_BYTES % GROUP_BLOCKS * sizeof(uint32_t)) : 0;
 }
 
@@ -51,12 +49,11 @@ static uint32_t sum_of(struct slice block)
 
 static void store_sum(struct originals *o, uint64_t off, struct slice block)
 {
-    uint8_t key[sizeof off], sums[GROUP_BLOCKS * sizeof(uint32_t)] = {0};
-    const uint8_t *old = find_sums(o, off);
+    uint8_t sums[GROUP_BLOCKS * sizeof(uint32_t)] = {0};
+    const uint8_t *old = get(o->sums, off / GROUP_BYTES);
     if (old) memcpy(sums, old, sizeof sums);
     store_u32(sums + off / ORIGINAL_BYTES % GROUP_BLOCKS * sizeof(uint32_t), sum_of(block));
-    if (!o->sums) o->sums = omap_new();
-    omap_put(o->sums, key_of(key, off / GROUP_BLOCKS), slice_of(sums, sizeof sums));
+    put(&o->sums, off / GROUP_BYTES, slice_of(sums, sizeof sums));
 }
 
 static struct slice bytes_at(const struct omap_iter *it)
@@ -78,7 +75,6 @@ uint64_t originals__bytes(const struct originals *o)
 
 static void store(struct originals *o, struct byte_range range, struct slice data, bool creates)
 {
-    uint8_t key[sizeof range.off];
     check(data.n <= range.end - range.off);
     for (uint64_t at = range.off, end; at < range.end; at = end) {
         end = min_u64(originals__block_end(at), range.end);
@@ -91,8 +87,7 @@ static void store(struct originals *o, struct byte_range range, struct slice dat
         }
         const uint64_t from = at - range.off;
         if (from < data.n) memcpy(block.bytes + at % ORIGINAL_BYTES, data.p + from, min_u64(end - at, data.n - from));
-        if (!o->blocks) o->blocks = omap_new();
-        omap_put(o->blocks, key_of(key, at), slice_of(&block, sizeof block));
+        put(&o->blocks, at / ORIGINAL_BYTES, slice_of(&block, sizeof block));
     }
 }
 

@@ -3,8 +3,6 @@
 
 #include <stdlib.h>
 
-enum { FIRST_CAPACITY = 4 };
-
 void overwritten__free(struct overwritten *o)
 {
     free(o->list);
@@ -13,10 +11,7 @@ void overwritten__free(struct overwritten *o)
 
 static void insert(struct overwritten *o, uint32_t at, struct overwrite item)
 {
-    if (o->count == o->capacity) {
-        o->capacity = o->capacity ? 2 * o->capacity : FIRST_CAPACITY;
-        o->list = xrealloc(o->list, o->capacity * sizeof *o->list);
-    }
+    o->list = xrealloc(o->list, (o->count + 1) * sizeof *o->list);
     memmove(o->list + at + 1, o->list + at, (o->count - at) * sizeof *o->list);
     o->list[at] = item;
     o->count++;
@@ -28,7 +23,7 @@ static void erase(struct overwritten *o, uint32_t at, uint32_t count)
     memmove(o->list + at, o->list + at + count, (o->count - at) * sizeof *o->list);
 }
 
-static void subtract(struct overwritten *o, struct byte_range range)
+void overwritten__loaded(struct overwritten *o, struct byte_range range)
 {
     for (uint32_t i = o->count; i-- > 0;) {
         struct overwrite old = o->list[i];
@@ -42,7 +37,7 @@ static void subtract(struct overwritten *o, struct byte_range range)
 void overwritten__add(struct overwritten *o, struct byte_range range)
 {
     if (range.off >= range.end) return;
-    subtract(o, range);
+    overwritten__loaded(o, range);
     if (o->count >= OVERWRITTEN_MAX) erase(o, 0, o->count - OVERWRITTEN_MAX + 1);
     insert(o, o->count, (struct overwrite){range, ++o->serial});
 }
@@ -53,8 +48,6 @@ bool overwritten__since(const struct overwritten *o, struct byte_range range, ui
         if (byte_ranges_overlap(o->list[i].range, range)) return true;
     return false;
 }
-
-void overwritten__loaded(struct overwritten *o, struct byte_range range) { subtract(o, range); }
 
 /* Returns the lowest part of the range that is overwritten, or the empty range at its end. */
 static struct byte_range first_overlap(const struct overwritten *o, struct byte_range range)

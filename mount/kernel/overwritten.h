@@ -30,7 +30,7 @@ struct overwrite {
 
 struct overwritten {
     struct overwrite *list; /* oldest first */
-    uint32_t count, capacity;
+    uint32_t count;
     uint64_t serial; /* of the latest change */
 };
 

@@ -34,7 +34,7 @@ struct pages {
 struct refresh {
     bool drop;   /* drop all pages */
     bool raise;  /* raise the kernel's file size */
-    bool reload; /* make the kernel ask for the size until it accepts a reply (size.c) */
+    bool reload; /* make the kernel ask for the size until it accepts a reply (inspector.h) */
 };
 
 static inline bool pages__cached(const struct pages *p) { return p->fills != p->dropped; }

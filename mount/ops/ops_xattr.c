@@ -7,7 +7,7 @@
 #include "mount/activity.h"
 #include "mount/caller/owner.h"
 #include "mount/caller/program.h"
-#include "mount/kernel/mapped.h"
+#include "mount/kernel/sweep.h"
 #include "mount/ops/access.h"
 #include "mount/ops/ops.h"
 #include "mount/ops/ops_locality.h"
@@ -121,7 +121,7 @@ void mount__op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t
 {
     uint64_t skipped;
     if (strcmp(name, MOUNT_STATS_XATTR) == 0) return get_virtual(req, ino, size, mount__stats_reply);
-    if (strcmp(name, MOUNT_WRITE_BACK_XATTR) == 0) return get_virtual(req, ino, size, mount__mapped_flush_all);
+    if (strcmp(name, MOUNT_WRITE_BACK_XATTR) == 0) return get_virtual(req, ino, size, mount__write_back_for_request);
     if (strcmp(name, MOUNT_ACTIVITY_XATTR) == 0) return get_virtual(req, ino, size, mount__activity_reply);
     if (strcmp(name, MOUNT_QUICKSTAT_XATTR) == 0) return get_virtual(req, ino, size, mount__quickstat_enable);
     if (strcmp(name, MOUNT_NOQUICKSTAT_XATTR) == 0) return get_virtual(req, ino, size, mount__quickstat_disable);

@@ -72,8 +72,7 @@ static bool can_pass_on(const struct request *r)
 
 static const char *find_obstacle(struct mount *m)
 {
-    if (m->notifier.under || !mount__sweeps_are_idle(m) || !mount__flushes_are_idle(m))
-        return "the kernel is still busy with mapped files";
+    if (m->notifier.under || !mount__sweeps_are_idle(m)) return "the kernel is still busy with mapped files";
     list_for_each(l, &m->active)
     {
         if (!can_pass_on(container_of(l, struct request, link))) return "calls are waiting for the cluster";

@@ -7,7 +7,6 @@
 #include "mount/exclusive.h"
 #include "mount/kernel/caching.h"
 #include "mount/kernel/checks.h"
-#include "mount/kernel/mapped.h"
 #include "mount/kernel/mappings.h"
 #include "mount/kernel/short_reads.h"
 #include "mount/locks.h"
@@ -179,7 +178,7 @@ void mount_start(struct mount *m, struct kv_client *client)
     m->kept = kept_new(m->cache);
     kept_watch_unlinks(m->kept, release_deleted_files, m);
     kept_watch_changes(m->kept, note_kept_change, m);
-    kept_watch_write_backs(m->kept, mount__mapped_flush_for_leader, m);
+    kept_watch_write_backs(m->kept, mount__write_back_for_leader, m);
     mount__locks_start(m);
     if (m->ledger.head->root) { /* from a predecessor, or from taking the volume */
         m->root.ino = m->ledger.head->root;

@@ -167,6 +167,15 @@ def read_all_pages():
     return sum(len(view[::PAGE]) for view in views)
 
 
+def keep_only_mapping():
+    """The exit of the process then waits for no request."""
+    device = os.stat(FIRST).st_dev
+    for fd in map(int, os.listdir("/proc/self/fd")):
+        with contextlib.suppress(OSError):
+            if os.fstat(fd).st_dev == device:
+                os.close(fd)
+
+
 def sync_slowly(requests, replies):
     """Two children share a processor. One keeps interrupting the other, which syncs the mappings that it is told to."""
     for interrupts in True, False:
@@ -946,8 +955,62 @@ class WholeMount(MappingTest):
         for holder in holders * 20:
             holder.call(take_exclusive_lock, holder.fd)
             mapper.call(read_all_pages)
-        syncfs_waits = tuple(map(int, re.findall(r"\d+", os.uname().release)[:2])) < (6, 16)
-        self.assertLess(stats()["requests"] - before, 20 * (10 if syncfs_waits else 10 + 50))
+        self.assertLess(stats()["requests"] - before, 20 * 10)
+
+
+class KeptDescriptors(MappingTest):
+    """From Linux 6.16, the first mount keeps a descriptor of a mapped file once a lock has moved a few times."""
+
+    def setUp(self):
+        super().setUp()
+        paths, self.holders = self.create(), [Process(path) for path in self.create(".lock")]
+        self.writer, self.reader = Mapper(paths[0]), Mapper(paths[1], mmap.ACCESS_READ)
+
+    def move_lock(self):
+        self.assertEqual(self.holders[0].lock("flock", WRITE, True), "ok")
+        self.writer.call(count)
+        self.assertEqual(self.holders[0].lock("flock", UNLOCK), "ok")
+        self.holders[1].call(take_exclusive_lock, self.holders[1].fd)
+        self.assertEqual(self.reader.call(load, 0, 1), self.writer.call(load, 0, 1))
+
+    def is_kept(self):
+        with contextlib.suppress(FileNotFoundError):
+            return any(self.name in os.readlink(fd) for fd in Path(f"/proc/{first_pid()}/task").glob("*/fd/*"))
+
+    def keep_descriptor(self):
+        def move_idle_lock():
+            self.writer.call(load, 0, 1)
+            for holder in self.holders:
+                holder.call(take_exclusive_lock, holder.fd)
+            return self.is_kept() or tuple(map(int, re.findall(r"\d+", os.uname().release)[:2])) < (6, 16)
+
+        until(move_idle_lock)
+
+    def test_a_descriptor_passes_stores_on_and_ends_with_its_program(self):
+        self.keep_descriptor()
+        for _ in range(10):
+            self.move_lock()
+        self.writer.kill()
+        until(lambda: self.is_kept() is False)
+
+    def test_a_restart_closes_the_descriptors(self):
+        for restart in crash_first, lambda: quorumfs("mount", "--upgrade", FIRST):
+            self.keep_descriptor()
+            restart()
+            self.move_lock()
+
+    def test_umount_succeeds_before_the_descriptor_is_closed(self):
+        self.keep_descriptor()
+        self.holders[0].kill()
+        pid = first_pid()
+        self.writer.call(keep_only_mapping)
+        os.kill(pid, signal.SIGSTOP)
+        try:
+            self.writer.kill()
+            self.assertEqual(ctypes.CDLL(None).umount2(FIRST.encode(), 0), 0)
+        finally:
+            os.kill(pid, signal.SIGCONT)
+        until(lambda: "unmounted" in self.log())
 
 
 class PagesInFlight(MappingTest):

@@ -247,17 +247,49 @@ static void lock_beside_idle_mappings(const char *lock_name)
     lock(&a, F_WRLCK, WHOLE);
 }
 
+static bool syncfs_waits(void)
+{
+    struct utsname host;
+    ok(uname(&host));
+    return strverscmp(host.release, "6.16") < 0;
+}
+
 /* From Linux 6.16 on, only the drop waits for a page that another thread is about to queue. */
 static void test_release_finds_the_dirty_one_among_many_mappings(void **state)
 {
-    struct utsname host;
     unsigned char is_loaded;
     lock_beside_idle_mappings("many");
     pass_on(F_UNLCK);
-    ok(uname(&host));
     ok(mincore((void *)idle[0].page, PAGE, &is_loaded));
     for (unsigned i = 0; i < 8; i++) unmap(&idle[i]);
-    if (strverscmp(host.release, "6.16") >= 0) assert_false(is_loaded & 1);
+    if (!syncfs_waits()) assert_false(is_loaded & 1);
+}
+
+/* The program has no descriptor left, so the mount opens the file, and from Linux 6.16 on keeps it open. */
+static void test_releases_write_a_large_mapping_without_dropping_it(void **state)
+{
+    const size_t size = 1 << 20;
+    unsigned char is_loaded;
+    ok(ftruncate(b.fd, (off_t)size));
+    ok(a.lock_fd = open(on(0, "large"), O_RDWR | O_CREAT, 0600));
+    ok(b.lock_fd = open(on(1, "large"), O_RDWR));
+    lock(&a, F_WRLCK, WHOLE);
+    volatile char *all = mmap(NULL, size, PROT_READ, MAP_SHARED, a.fd, 0);
+    assert_true(all != MAP_FAILED);
+    ok(close(a.fd));
+    a.fd = -1;
+    for (size_t at = PAGE; at < size; at += PAGE) assert_int_equal(all[at], 0);
+    for (char turn = '1'; turn < '4'; turn++) {
+        a.page[0] = turn;
+        lock(&a, F_UNLCK, WHOLE);
+        lock(&b, F_WRLCK, WHOLE);
+        assert_int_equal(b.page[0], turn);
+        lock(&b, F_UNLCK, WHOLE);
+        ok(mincore((void *)(all + PAGE), PAGE, &is_loaded));
+        assert_true(is_loaded & 1 || geteuid() != 0);
+        lock(&a, F_WRLCK, WHOLE);
+    }
+    ok(munmap((void *)all, size));
 }
 
 static char first_byte(int fd)
@@ -330,6 +362,25 @@ static void test_lost_delegation_discards_stores_under_a_shared_lock(void **stat
     lose_session_and_expect_fence();
 }
 
+/* The last store stands for a page that a stalled thread has yet to queue, which looks the same to the mount. */
+static void test_lost_delegation_discards_what_a_timed_syncfs_has_missed(void **state)
+{
+    if (syncfs_waits()) return;
+    lock_beside_idle_mappings("stalled");
+    idle[0].page[0] = '1';
+    lock(&a, F_UNLCK, WHOLE);
+    const int other = open(on(1, "s0"), O_RDONLY);
+    assert_true(eventually(first_byte(other) == '1'));
+    usleep(100000); /* The flush ends just after its write. */
+    close(other);
+    a.page[0] = 'a';
+    standin_lose_session(s, 0);
+    const bool is_fenced = msync((void *)a.page, PAGE, MS_SYNC) != 0;
+    for (unsigned i = 0; i < 8; i++) unmap(&idle[i]);
+    assert_int_equal(first_byte(b.fd), '.');
+    assert_true(is_fenced);
+}
+
 static void test_lost_delegation_spares_a_clean_mapping(void **state)
 {
     lock(&a, F_WRLCK, WHOLE);
@@ -361,7 +412,9 @@ int main(void)
         mapped_test(test_ranges_share_a_page),
         mapped_test(test_merge_keeps_a_write_that_follows_its_read),
         mapped_test(test_release_finds_the_dirty_one_among_many_mappings),
+        mapped_test(test_releases_write_a_large_mapping_without_dropping_it),
         mapped_test(test_stores_follow_an_unlock_among_many_mappings),
+        mapped_test(test_lost_delegation_discards_what_a_timed_syncfs_has_missed),
         mapped_test(test_lost_delegation_spares_a_clean_mapping),
         mapped_test(test_lost_lock_stops_page_faults),
     };

@@ -55,27 +55,28 @@ static int stop(void **state)
     return 0;
 }
 
-static void expect_end_after_write(struct timer *steps, bool (*is_idle)(const struct mount *m))
+static void expect_end_after_write(void)
 {
+    struct timer *steps = &m.locks.mappings->sweeps.timer;
     steps->fire(steps);
-    assert_false(is_idle(&m));
+    assert_false(mount__sweeps_are_idle(&m));
     list_remove(&page_write.link);
     steps->fire(steps);
-    assert_true(is_idle(&m));
+    assert_true(mount__sweeps_are_idle(&m));
 }
 
 static void test_a_sweep_waits_for_page_writes(void **state)
 {
     mount__sweep(&m, mount__mapping_find(&m, INO), SWEEP_ALL);
-    expect_end_after_write(&m.locks.mappings->sweeps.timer, mount__sweeps_are_idle);
+    expect_end_after_write();
 }
 
 static void test_a_flush_waits_for_page_writes(void **state)
 {
     const uint64_t releases = mount__flush(&m, true);
-    assert_false(mount__flushes_cover(&m, releases));
-    expect_end_after_write(&m.locks.mappings->flushes.timer, mount__flushes_are_idle);
-    assert_true(mount__flushes_cover(&m, releases));
+    assert_true(m.locks.mappings->flushes.written < releases);
+    expect_end_after_write();
+    assert_int_equal(m.locks.mappings->flushes.written, releases);
 }
 
 int main(void)
