@@ -8,6 +8,7 @@
 #include "raft/log/stores/store_change.h"
 #include "raft/links.h"
 #include "raft/reread.h"
+#include "raft/trial.h"
 
 struct fake_cluster *fake_cluster;
 
@@ -439,3 +440,5 @@ const char *raft_standing_name(enum raft_standing s) { return s == RAFT_VOTER ? 
 
 void node_band_changed(struct node *n, const struct band *band) {}
 void node_linger(struct node *n, struct node_range range) {}
+void node_trial_begin(struct node *n, uint64_t without, struct trial_position from) {}
+bool node_trial_page(const struct node *n, struct trial_page *out) { return false; }
