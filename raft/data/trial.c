@@ -7,6 +7,7 @@
 #include "raft/data/data_priv.h"
 
 #define PAGE_NS     (1 * NS_PER_S) /* after which no further read begins */
+#define STEP_GAP_NS (2 * NS_PER_MS)
 #define STEP_ROUNDS 64u            /* Each passes a band, or lists about 1 MiB. */
 
 struct data_trial {
@@ -151,8 +152,8 @@ static void step(struct timer *timer)
     if (data__view(t->data).stopped || !t->is_running) return;
     for (uint32_t round = 0; !is_page_full(t); round++) {
         if (!repair_has_room(t->queue, REPAIR_SCRUB, MIB)) return;
-        if (round == STEP_ROUNDS) {
-            clock_arm(t->data->clock, &t->timer, clock_now(t->data->clock) + NS_PER_MS);
+        if (round == STEP_ROUNDS || data_installing(t->data)) {
+            clock_arm(t->data->clock, &t->timer, clock_now(t->data->clock) + STEP_GAP_NS);
             return;
         }
         (t->first_read.index ? read_some : examine_span)(t);
