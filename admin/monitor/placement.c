@@ -241,6 +241,16 @@ static bool fits_without_absent(const struct cluster_facts *f)
     return !forecast_of(&in, &removal).excess_bytes;
 }
 
+/* While a member is absent, another with one bad range that it cannot repair counts as lacking that whole band. */
+static struct words unreachable_amount(const struct cluster_facts *f, uint64_t bytes)
+{
+    struct words amount = sized(bytes);
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n && remedy_lacks_member(f); n++)
+        if (status_nonzero(n->status.scrub_last_unrepaired))
+            snprintf(amount.text, sizeof amount.text, "up to %.16s", sized(bytes).text);
+    return amount;
+}
+
 /* With full copies, the rules about single members already report everything. */
 void placement_problems(struct problems *list, const struct cluster_facts *f, const struct kv_copies_status *status)
 {
@@ -250,7 +260,8 @@ void placement_problems(struct problems *list, const struct cluster_facts *f, co
     if (remedy == REMEDY_START_OTHERS && status->stuck == KV_STUCK_MEMBERS && status->parity.coded_bytes)
         remedy = fits_without_absent(f) ? REMEDY_REPLACE_HOLDER : REMEDY_ONLY_REPLACE_HOLDER;
     if (unreachable)
-        PROBLEM_ADD(list, DATA_UNREACHABLE, .amount = sized(unreachable).text, .remedy = remedy_for_loss(f));
+        PROBLEM_ADD(list, DATA_UNREACHABLE, .amount = unreachable_amount(f, unreachable).text,
+                    .remedy = remedy_for_loss(f));
     if (status->short_bytes > unreachable)
         PROBLEM_ADD(list, COPIES_MISSING, .amount = sized(status->short_bytes - unreachable).text,
                     .detail = counted(status->effective, "copy", "copies").text, .remedy = remedy,

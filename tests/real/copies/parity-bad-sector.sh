@@ -23,6 +23,8 @@ for n in 1 2 3 4; do marks $n || true; done | while IFS=: read -r file offset _;
 done
 expect 1 "damage remains" q scrub -C "$C" --rate 1G --timeout 3s
 await "member[$dead]['last_copy_bytes'] > $MIB // 8"
+advises data-unreachable "member remove ID --dry-run"
+{ q status -C "$C" || true; } | grep -Eq "up to [0-9.]+M of file data has no reachable copy"
 
 names_only_bad() { [ "$(sed -n 's/^  \([^ ]*\) ([0-9].*/\1/p' <<<"$said")" = bad ] || die "wrong list: $said"; }
 expect 1 "has the only copy" q member remove -C "$C" "$dead" --dry-run
