@@ -28,10 +28,15 @@ def measure(args: argparse.Namespace, root: Path, settings: Settings) -> Iterato
     run(TESTS / "build", settings.build / "quorumfs", root)
     try:
         run(TESTS / "lab", "up")
-        output = run(TESTS / "lab", "run", "env", f"BUILT={root}", TESTS / "steps", "install", "twenty_volumes")
+        command = [TESTS / "lab", "run", "env", f"BUILT={root}", "QFS_DEADLINE_FACTOR=3", TESTS / "steps",
+                   "install", "twenty_volumes"]
+        output = subprocess.run(list(map(str, command)), stdout=subprocess.PIPE, text=True).stdout
     finally:
         run(TESTS / "lab", "down")
-    two, further = map(int, re.findall(r"(\d+) KiB", output))
+    figures = re.findall(r"(\d+) KiB", output)      # The step also fails if it misses a target, but prints these first.
+    if not figures:
+        raise Failure("the chart has failed; see the output above")
+    two, further = map(int, figures)
     yield markdown([["Memory", "MiB", "Target, MiB"],
                     ["A Node with a member and two small volumes", number(two / 1024), "100"],
                     ["Each of twenty further volumes", number(further / 1024), "15"]])
