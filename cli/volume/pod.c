@@ -5,7 +5,7 @@
 
 #include "cli/volume/directory.h"
 
-#define CACHE_BYTES (64 * MIB)
+#define CACHE_BYTES (16 * MIB)
 
 #define FIELD(member) OPTION_FIELD(struct pod_config, member)
 
@@ -33,7 +33,7 @@ static const struct option_row options[] = {
      .verbs = "control"},
     {"--kubelet DIR", OPTION_CALL, FIELD(kubelet), "the kubelet's directory (default /var/lib/kubelet)",
      .call = take_directory, .verbs = "agent"},
-    {"--cache SIZE", OPTION_SIZE, FIELD(cache_bytes), "the cache memory of each mount (default 64M)", .verbs = "agent"},
+    {"--cache SIZE", OPTION_SIZE, FIELD(cache_bytes), "the cache memory of each mount (default 16M)", .verbs = "agent"},
     {0},
 };
 

@@ -16,8 +16,8 @@ keepDeleted: null
 # their old image and values after `helm upgrade`, unless this is true.
 allowPause: false
 
-# The mounts run outside the pods, so only cachePerVolume limits their memory.
-cachePerVolume: 64M
+# The mounts run outside the pods, so only cachePerVolume limits their memory. Raise it for volumes with many busy files.
+cachePerVolume: 16M
 resources:
   member: {}
   controller: {}
