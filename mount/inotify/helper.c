@@ -28,7 +28,8 @@ static int move(int dir, const struct helper_order *order)
 static int open_and_close(int dir, const struct helper_place *place)
 {
     const int flags = O_WRONLY | O_NONBLOCK | O_CLOEXEC;
-    int fd = place->path[0] ? openat(dir, place->path, flags | O_NOFOLLOW) : inspector__open_node(AT_FDCWD, place->node, flags);
+    int fd = place->path[0] ? openat(dir, place->path, flags | O_NOFOLLOW)
+                            : inspector__open_node(AT_FDCWD, place->node, flags);
     return fd < 0 ? -1 : close(fd);
 }
 

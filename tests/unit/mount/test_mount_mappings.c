@@ -279,8 +279,8 @@ static void test_releases_write_a_large_mapping_without_dropping_it(void **state
     ok(close(a.fd));
     a.fd = -1;
     for (size_t at = PAGE; at < size; at += PAGE) assert_int_equal(all[at], 0);
-    for (char turn = '1'; turn < '4'; turn++) {
-        a.page[0] = turn;
+    for (int turn = '1'; turn < '4'; turn++) {
+        a.page[0] = (char)turn;
         lock(&a, F_UNLCK, WHOLE);
         lock(&b, F_WRLCK, WHOLE);
         assert_int_equal(b.page[0], turn);
