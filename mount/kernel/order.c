@@ -419,7 +419,7 @@ void mount__order_getattr(struct request *r, const struct fs_attr *attr, void (*
     r->node = mount__node_get(r->m, attr->ino);
     if (own) return answer_inspector(r, own);
     /* The kernel must ignore this reply, because the mtime of the previous flush would make it drop all pages. */
-    if (S_ISREG(attr->mode) && mount__batch_of(r)) {
+    if (mount__batch_of(r)) {
         mount__order_invalidate(r->m, attr->ino);
         return mount__reply_attr(r, &r->attr, 0);
     }

@@ -3,6 +3,7 @@
 #include "mount/caller/permission_check.h"
 #include "mount/kernel/checks.h"
 #include "mount/kernel/growing.h"
+#include "mount/kernel/mappings.h"
 #include "mount/locks.h"
 #include "mount/ops/access.h"
 #include "mount/ops/ops.h"
@@ -38,7 +39,9 @@ void mount__op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
     if (fi) r->fi.fh = fi->fh;
     r->statx = r->m->kernel.statx;
     if (needs_only_permissions(r, ino)) r->call.op.flags |= CACHE_WALK;
-    r->shrinks = mount__node_get(r->m, ino)->pages.shrinks;
+    const struct node *n = mount__node_get(r->m, ino);
+    r->shrinks = n->pages.shrinks;
+    if (S_ISREG(n->attr.mode) && mount__batch_of(r)) return mount__order_getattr(r, &n->attr, mount__send);
     mount__quickstat_send(r, ino);
 }
 

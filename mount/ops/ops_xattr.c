@@ -7,7 +7,7 @@
 #include "mount/activity.h"
 #include "mount/caller/owner.h"
 #include "mount/caller/program.h"
-#include "mount/kernel/sweep.h"
+#include "mount/kernel/mappings.h"
 #include "mount/ops/access.h"
 #include "mount/ops/ops.h"
 #include "mount/ops/ops_locality.h"
@@ -134,6 +134,8 @@ void mount__op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t
     struct request *r =
         mount__begin(req, KV_GETXATTR, ino, is_interpreted(name) ? finish_get_interpreted : finish_getxattr);
     if (!r) return;
+    /* The kernel does not cache this error, and goes on to the capabilities of the mount's thread. */
+    if (is_acl(name) && mount__batch_of(r)) return mount__reply_err(r, -EACCES);
     if (strcmp(name, XATTR_LABEL) == 0) r->finish = finish_get_label;
     put_bytes(&r->data, slice_str(name));
     r->call.op.name = buf_slice(&r->data);

@@ -964,6 +964,7 @@ class KeptDescriptors(MappingTest):
     def setUp(self):
         super().setUp()
         paths, self.holders = self.create(), [Process(path) for path in self.create(".lock")]
+        os.chown(paths[1], 1, 1)  # The kernel then asks for its ACL when the mount opens it.
         self.writer, self.reader = Mapper(paths[0]), Mapper(paths[1], mmap.ACCESS_READ)
 
     def move_lock(self):
