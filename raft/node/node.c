@@ -687,6 +687,7 @@ int node_new(struct disk *disk, struct net *net, struct clock *clock, const stru
         *out = NULL;
         return -ESTALE;
     }
+    if (is_sole_voter(n)) log_expect_no_later_data(n->log);
     node__peers_fit(n);
     if (stray)
         trace_info(n->trace, "node %llu: not a member yet; waiting to be added with: quorumfs member add %llu=%s -C ...",

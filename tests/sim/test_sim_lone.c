@@ -501,10 +501,12 @@ static void move_values_to_store(void)
     sim_sleep(cluster, SETTLE_MS);
 }
 
-/* The store's marker is as old as the copy, one start newer, or so much newer that the store is adopted. */
-static void an_older_data_directory_is_refused(uint64_t seed)
+/* Returns a copy of the data directory from before the last values. The store's marker is as old as that, one start
+ * newer, or so much newer that the store is adopted. */
+static struct sim_disk *outlive_a_backup(uint64_t seed)
 {
     struct sim_options o = scene_options(seed, "an older data directory");
+    o.unwatched = true;
     o.members = 1;
     o.node = (struct node_config){.log = {.segment_bytes = SEGMENT_BYTES, .cache_bytes = 1, .trail_bytes = 1}};
     cluster = sim_cluster_new(&o);
@@ -512,7 +514,7 @@ static void an_older_data_directory_is_refused(uint64_t seed)
     sim_server_add_store(server, 64 * (uint64_t)MIB);
     sim_server_start(cluster, 0);
     move_values_to_store();
-    struct sim_disk *older = sim_disk_cut(server->disk, sim_clock(cluster->world, 0), NULL), *newest = server->disk;
+    struct sim_disk *older = sim_disk_cut(server->disk, sim_clock(cluster->world, 0), NULL);
     for (unsigned restarts = seed % 4; restarts; restarts--) {
         sim_server_end(cluster, 0, SIM_KILLED);
         start();
@@ -521,16 +523,46 @@ static void an_older_data_directory_is_refused(uint64_t seed)
     for (size_t i = 0; i < sizeof contents; i++) contents[i] = (uint8_t)(prng_u64(&cluster->rng) | 1);
     move_values_to_store();
     sim_server_end(cluster, 0, SIM_KILLED);
+    return older;
+}
 
-    use_disk(older);
-    server->may_end = true;
-    assert_int_equal(sim_server_try_start(cluster, 0), -ESTALE);
-    assert_non_null(strstr(server->last_words, "has newer file data"));
+static void finish_with_newest(struct sim_disk *newest)
+{
+    struct sim_disk *older = server->disk;
     use_disk(newest);
     sim_disk_free(older);
     start();
     assert_int_equal(unreadable_bytes(), 0);
     sim_cluster_free(cluster);
+}
+
+static void an_older_data_directory_is_refused(uint64_t seed)
+{
+    struct sim_disk *older = outlive_a_backup(seed), *newest = server->disk;
+    use_disk(older);
+    server->may_end = true;
+    assert_int_equal(sim_server_try_start(cluster, 0), -ESTALE);
+    assert_non_null(strstr(server->last_words, "has newer file data"));
+    finish_with_newest(newest);
+}
+
+static void a_newer_store_that_is_mounted_late_keeps_its_data(uint64_t seed)
+{
+    struct sim_disk *older = outlive_a_backup(seed), *newest = server->disk;
+    use_disk(older);
+    server->stores->places[0].mounted = NULL;
+    start();
+    for (unsigned i = 0; i < 30; i++) scene_put(cluster, "filler", contents, 9000);
+    sim_sleep(cluster, SETTLE_MS);
+    sim_server_end(cluster, 0, SIM_POWER_CUT);
+    start();
+    server->stores->places[0].mounted = server->stores->disks[0];
+    sim_sleep(cluster, 3 * (uint64_t)SETTLE_MS);
+    const struct log_disk *disks;
+    assert_int_equal(log_disks(server->node->log, &disks), 2);
+    assert_non_null(strstr(disks[1].note, "newer writes than the data directory"));
+    sim_server_end(cluster, 0, SIM_KILLED);
+    finish_with_newest(newest);
 }
 
 #define SCENARIOS(X)                                                                                                   \
@@ -551,6 +583,7 @@ static void an_older_data_directory_is_refused(uint64_t seed)
     X(earlier_errors_do_not_hide_new_damage)                                                                           \
     X(damage_that_fences_a_member_counts_once)                                                                         \
     X(an_older_data_directory_is_refused)                                                                              \
+    X(a_newer_store_that_is_mounted_late_keeps_its_data)                                                               \
     X(a_torn_write_is_not_restored)
 
 #define DEFINE(name)                                                                                                   \

@@ -86,6 +86,17 @@ const char *log_store_ahead(const struct log *log)
     return NULL;
 }
 
+void log_expect_no_later_data(struct log *log)
+{
+    for (uint32_t i = 0; i < log->stores.nknown; i++) {
+        struct store *store = log->stores.known[i];
+        if (is_complete(store) || store->horizon || !store->generation || store->retired) continue;
+        store->horizon = log->last + 1;
+        store->has_own_horizon = true;
+        raft__store_list_change(log, store);
+    }
+}
+
 bool log_may_regain_data(const struct log *log)
 {
     for (uint32_t i = 0; i < log->stores.nknown; i++) {

@@ -33,5 +33,8 @@ struct log *node_log(struct node *n);
 /* Returns the path of a store on which log_open() has found data of entries after the end of the log, or NULL. If no
  * other voter can supply those entries, the data directory is an older copy, and running would delete that data. */
 const char *log_store_ahead(const struct log *log);
+/* Call this before the first append. A store that is absent or unscanned now, and then turns out to have such data, is
+ * only read until the operator gives that data up. */
+void log_expect_no_later_data(struct log *log);
 
 #endif

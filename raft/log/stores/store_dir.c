@@ -98,7 +98,8 @@ void raft__store_dir_fail(struct store_dir *d, int err, const char *what)
                                "the node's user may not write to it");
     else if (err == QE_CLUSTER)
         raft__store_dir_advise(d, LOG_DISK_FAILED, DISK_STEP_ADD, "to delete those writes and use it again",
-                               "it has newer writes than the recovered cluster, so it is only read");
+                               "it has newer writes than the %s, so it is only read",
+                               d->marker.cluster == d->log->meta.cluster ? "data directory" : "recovered cluster");
     else
         raft__store_dir_advise(d, LOG_DISK_FAILED, DISK_STEP_REPLACE,
                                "its data is being copied elsewhere. After mounting a new disk in its place",
@@ -187,7 +188,7 @@ static void prepare_marker(struct store_dir *d)
 {
     const struct store *store = d->store;
     struct lineage lineage = d->marker.lineage;
-    if (store->horizon && d->marker.cluster != d->log->meta.cluster)
+    if (store->horizon && (d->marker.cluster != d->log->meta.cluster || d->warned_id == store->id))
         raft__lineage_add(&lineage, (struct former_cluster){d->log->next_no, store->horizon});
     d->marker = (struct store_marker){.id = store->id,
                                       .generation = store->generation + 1,
@@ -403,6 +404,7 @@ static enum store_step marker_written(struct store_dir *d, int64_t result)
     d->active = true;
     d->marker_err = 0;
     d->store->horizon = d->warned_id = 0;
+    d->store->has_own_horizon = false;
     d->store->generation = d->valid_from = d->marker.generation;
     d->store->token = d->marker.token;
     d->store->history = d->marker.history;

@@ -18,7 +18,14 @@
 #define HISTORY_AT   (TOKEN_AT + 8u)
 #define HISTORY_END  (HISTORY_AT + HISTORY_MAX * HISTORY_ROW_BYTES)
 
-enum { FLAG_ADOPTED = 1, FLAG_RETIRED = 2, FLAG_WORN = 4, FLAG_TOLD_TO_RETIRE = 8, FLAG_EXPENDABLE = 16 };
+enum {
+    FLAG_ADOPTED = 1,
+    FLAG_RETIRED = 2,
+    FLAG_WORN = 4,
+    FLAG_TOLD_TO_RETIRE = 8,
+    FLAG_EXPENDABLE = 16,
+    FLAG_OWN_HORIZON = 32,
+};
 
 /* ---- markers ---- */
 
@@ -87,6 +94,7 @@ static bool get_store(struct reader *r, struct store *store)
     store->retired = flags & FLAG_RETIRED;
     store->told_to_retire = flags & FLAG_TOLD_TO_RETIRE;
     store->expendable = flags & FLAG_EXPENDABLE;
+    store->has_own_horizon = flags & FLAG_OWN_HORIZON;
     store->worn = store->was_worn = flags & FLAG_WORN;
     memcpy(store->path, path.p, path.n);
     return true;
@@ -174,9 +182,10 @@ static void encode(const struct stores *all, uint8_t *copy)
         put_u64(&b, store->since);
         put_u64(&b, store->horizon);
         put_u16(&b, (uint16_t)store->number);
-        put_u8(&b, (uint8_t)((store->adopted ? FLAG_ADOPTED : 0) | (store->retired ? FLAG_RETIRED : 0) |
-                             (store->worn ? FLAG_WORN : 0) | (store->told_to_retire ? FLAG_TOLD_TO_RETIRE : 0) |
-                             (store->expendable ? FLAG_EXPENDABLE : 0)));
+        put_u8(&b,
+               (uint8_t)((store->adopted ? FLAG_ADOPTED : 0) | (store->retired ? FLAG_RETIRED : 0) |
+                         (store->worn ? FLAG_WORN : 0) | (store->told_to_retire ? FLAG_TOLD_TO_RETIRE : 0) |
+                         (store->expendable ? FLAG_EXPENDABLE : 0) | (store->has_own_horizon ? FLAG_OWN_HORIZON : 0)));
         put_slice16(&b, slice_str(store->path));
     }
     for (uint32_t i = 0; i < all->nknown; i++)

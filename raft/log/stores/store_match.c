@@ -77,7 +77,10 @@ static void attach(struct store_dir *d, struct store *store)
     snprintf(store->path, sizeof store->path, "%s", d->path);
     store->retired = store->swept = false;
     raft__store_set_expendable(log, store, false);
-    if (former_horizon(d) || d->marker.cluster == log->meta.cluster) store->horizon = former_horizon(d);
+    if (store->has_own_horizon)
+        store->horizon = former_horizon(d) ? min_u64(store->horizon, former_horizon(d)) : store->horizon;
+    else if (former_horizon(d) || d->marker.cluster == log->meta.cluster)
+        store->horizon = former_horizon(d);
     raft__hot_attach(log, store, d->marker.token);
     store->dir = d;
     d->store = store;

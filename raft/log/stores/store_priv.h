@@ -54,8 +54,9 @@ struct store {
     uint64_t token;      /* of the marker that this node wrote last */
     uint64_t salt;       /* in the keys of its copies (hot.h); it changes when the marker has another token */
     uint32_t number;
-    bool adopted;        /* its unscanned data may belong to entries that this log has yet to receive */
-    bool told_to_retire; /* by log_store_retire(), and no file `retire` has taken over */
+    bool adopted;         /* its unscanned data may belong to entries that this log has yet to receive */
+    bool told_to_retire;  /* by log_store_retire(), and no file `retire` has taken over */
+    bool has_own_horizon; /* It stems from log_expect_no_later_data(), and so holds within this cluster too. */
     bool retired;
     bool expendable; /* the node lacks nothing that it could have */
     bool worn;       /* It has failed for its bad pages, which a new process would not notice. */

@@ -79,6 +79,33 @@ for newer in wednesday thursday; do
     diff -r $newer/store "$store"
 done
 
+for newer in tuesday thursday; do
+    say "the data disk from $newer is mounted after the older data directory has run"
+    restore monday $newer
+    mv "$store" slow/away
+    start missing
+    for i in $(seq 8); do head -c 1000000 /dev/urandom | q kv -C "$C" put "fork$i" -; done
+    end 1
+    start missing
+    mv -T slow/away "$store"
+    until_ok 30 store_is failed
+    logged n1 "newer writes than the data directory"
+    has_keys old
+    end 1
+    diff -r $newer/store "$store"
+done
+
+say "the operator gives up the newer data"
+start failed
+touch "$store/new"
+until_ok 30 store_is ok
+has_keys old
+end 1
+start ok
+has_keys old
+end 1
+restore monday thursday
+
 say "a recovery continues from the older data directory, and keeps the newer data"
 recover
 start failed
