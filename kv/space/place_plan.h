@@ -74,6 +74,7 @@ struct plan {
     uint64_t band_total;               /* the live bytes of all bands */
     uint64_t band_weight;              /* the live bytes that would take as much space if they had copies */
     plan_set fetching;                 /* members that have a band to fetch of which a copy may be reachable */
+    plan_set emptied;                  /* members that lack nearly all of the bands in which they are excused */
 
     uint32_t nactions;
     struct plan_action actions[PLAN_ACTIONS_MAX];

@@ -96,11 +96,13 @@ bool recode_is_repair(const struct plan *p, const struct plan_band *b, unsigned 
     return k < b->kept_k && plan_count(remaining) < plan_width(p, b->kept_k);
 }
 
-/* If the members have too few counted columns, one that offers more may have the rest. */
+/* If the members have too few counted columns, one that offers more may have the rest. A band that lacks a whole
+ * column has no file left to protect. */
 static bool has_source(const struct plan *p, const struct plan_band *b, unsigned k)
 {
     const struct budget *budget = &p->budget;
-    if (plan_equivalent(b, b->copies & b->keepers & budget->reachable)) return !b->excused || recode_is_repair(p, b, k);
+    if (plan_equivalent(b, b->copies & b->keepers & budget->reachable))
+        return !b->excused || (recode_is_repair(p, b, k) && !(b->excused & p->emptied));
     return b->offered & budget->reachable && !plan_equivalent(b, b->copies) && recode_is_repair(p, b, k);
 }
 
@@ -125,7 +127,7 @@ struct recode_options recode_options(const struct recoding *r, const struct plan
         const uint64_t old = b->holders & plan_one(m) ? b->bytes : 0, peak = budget->assigned[m] + share;
         const uint64_t capacity = plan_minus(budget->members[m].capacity, k > b->k ? 0 : 2 * budget->segment_bytes);
         if (peak > capacity || (share > old && peak - old > limit_of(r, b, k, m))) continue;
-        if (b->excused && peak + budget->members[m].lost_bytes > limit_of(r, b, k, m)) continue;
+        if (b->excused && peak + r->overlap[m] + budget->members[m].lost_bytes > limit_of(r, b, k, m)) continue;
         options.takers |= plan_one(m);
         const uint64_t unused = plan_minus(budget->members[m].free_bytes, budget_cramped_bytes(budget));
         const bool fits_beside = peak + r->overlap[m] <= capacity && p->incoming[m] + share <= unused;

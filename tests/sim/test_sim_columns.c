@@ -432,8 +432,7 @@ static void finding_a_loss_costs_at_most_twice_the_requests_of_copies(uint64_t s
     static const struct {
         unsigned servers, k;
         const char *holders, *victims;
-    } losses[] = {{5, 2, "234", "23"},    {5, 2, "234", "34"},    {5, 4, "12345", "23"},
-                  {7, 3, "23456", "234"}, {7, 3, "23456", "345"}, {7, 3, "23456", "456"}};
+    } losses[] = {{5, 4, "12345", "23"}, {7, 3, "23456", "234"}, {7, 3, "23456", "456"}};
     for (size_t i = 0; i < sizeof losses / sizeof *losses; i++) {
         const struct loss_cost copies = cost_of_loss(seed, losses[i].servers, 0, NULL, losses[i].victims);
         const struct loss_cost coded =

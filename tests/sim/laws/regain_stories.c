@@ -186,6 +186,25 @@ static void copied_columns_regain_their_redundancy(uint64_t seed)
     laws_free(w);
 }
 
+/* Four members remain, so the bands that have lost two columns get enough holders again. They narrow once one returns.
+ */
+static void copied_columns_complete_an_assigned_code(uint64_t seed)
+{
+    struct laws *w = begin_coded(seed, "000000", 4);
+    const unsigned first = 1 + (unsigned)(seed % 6), second = 1 + first % 6;
+    laws_switch_off(w, story_machine(w, first));
+    laws_switch_off(w, story_machine(w, second));
+    laws_sleep(w, LAWS_NOTICE_MS);
+    give_up(w, first);
+    give_up(w, second);
+    laws_sleep(w, 30000);
+    const unsigned lost = scrub_and_read(w);
+    REQUIRE(w, lost && files_with(w, 3, 2) == w->nfiles - lost && files_with(w, 4, 0) > lost / 2);
+    laws_each_machine(m, w) if (laws_serves(m)) copy_to(w, laws_id(m), first);
+    await_redundancy(w, 3);
+    laws_free(w);
+}
+
 /* ---- a few lost KiB ---- */
 
 static bool shares_band(struct laws *w, const struct laws_file *f)
@@ -232,6 +251,7 @@ static void lost_page_costs_only_its_file(uint64_t seed)
 const struct story regain_stories[] = {
     {STORY(scrub_of_a_lone_survivor_finds_the_lost_files)},
     {STORY(copied_columns_regain_their_redundancy)},
+    {STORY(copied_columns_complete_an_assigned_code)},
     {STORY(lost_page_costs_only_its_file)},
     {0},
 };

@@ -963,9 +963,9 @@ static void a_band_with_lost_data_regains_its_redundancy_beside_its_old_columns(
     write_coded(6 * GIB);
     remove_last_member();
     bands[0].excused = A;
-    in.members[0].lost_bytes = 8 * GIB;
-    come_to_rest(); /* The lost data could no longer return. */
-    assert_true(bands[0].k == 3 && status.stuck == KV_STUCK_SPACE);
+    in.members[0].lost_bytes = bands[0].bytes;
+    come_to_rest();
+    assert_int_equal(bands[0].k, 3); /* Without a whole column, no file of it is readable. */
     in.members[0].lost_bytes = 4 * KIB;
     come_to_rest();
     assert_true(bytes_with(2, 3) == 6 * GIB && !status.stuck);
@@ -973,6 +973,18 @@ static void a_band_with_lost_data_regains_its_redundancy_beside_its_old_columns(
     bands[0].excused = 0;
     decide();
     assert_int_equal(with_old_column - plan.budget.assigned[1], plan_share(plan_live(&bands[0]), 3));
+}
+
+static void a_repair_leaves_space_for_lost_data_to_return(void **state)
+{
+    BEGIN(2, 8, 8, 8, 8);
+    write_coded(12 * GIB);
+    remove_last_member();
+    for (size_t i = 0; i < in.nbands; i++) bands[i].excused = A | B | C;
+    for (unsigned m = 0; m < 3; m++) in.members[m].lost_bytes = 2 * GIB;
+    come_to_rest();
+    assert_true(bytes_with(2, 3) > GIB && status.stuck == KV_STUCK_SPACE);
+    assert_true(budget_room(&plan.budget, 0) > 2 * GIB - 50 * (uint64_t)MIB);
 }
 
 static void begin_with_three_of_five_columns(uint64_t bytes)
@@ -1099,6 +1111,7 @@ int main(void)
         cmocka_unit_test(finishes_a_change_whose_old_code_is_out_of_reach),
         cmocka_unit_test(a_band_with_lost_data_keeps_its_code),
         cmocka_unit_test(a_band_with_lost_data_regains_its_redundancy_beside_its_old_columns),
+        cmocka_unit_test(a_repair_leaves_space_for_lost_data_to_return),
         cmocka_unit_test(a_code_with_too_few_members_stays_until_columns_are_offered),
         cmocka_unit_test(a_change_that_cannot_be_taken_back_goes_on_without_a_removed_holder),
         cmocka_unit_test(merges_small_bands_whose_columns_differ),
