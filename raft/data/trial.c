@@ -8,7 +8,7 @@
 
 #define PAGE_NS     (1 * NS_PER_S) /* after which no further read begins */
 #define STEP_GAP_NS (2 * NS_PER_MS)
-#define STEP_ROUNDS 64u            /* Each passes a band, or lists about 1 MiB. */
+#define STEP_ROUNDS 64u /* Each passes a band, or lists about 1 MiB. */
 
 struct data_trial {
     struct node_data *data;
