@@ -11,7 +11,7 @@ head -c 12M /dev/urandom | split -b 3K -a 4 -d - "$M/many/"
 # Later writes push the files out of the logs.
 put_files later 2
 await "sum(m['last_copy_bytes'] for m in members) > 13 * $MIB"
-until_ok 90 stores_less $((19 * MIB)) 1 2 3
+until_ok 90 stores_less $((36 * MIB)) 1 2 3 # Each copy takes 20 MiB, and each log 4 MiB.
 dead=$(placement "max(member, key=lambda m: member[m]['last_copy_bytes'])")
 end "$dead"
 await "not member[$dead]['reachable']"
