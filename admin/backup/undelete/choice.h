@@ -31,7 +31,7 @@ struct backup_history {
 struct backup_history_ops {
     /* Returns whether the snapshot of this age has the path. */
     bool (*find)(struct backup_history *h, size_t age, struct backup_version *out);
-    /* Returns whether the snapshot was taken while an undelete was filling the directory. */
+    /* Returns whether the snapshot omits this volume, or was taken while an undelete was filling the directory. */
     bool (*is_unfinished)(struct backup_history *h, const struct backup_version *version);
     /* Returns the age of the snapshot that an interrupted run was copying to `target`, or h->count. */
     size_t (*interrupted)(struct backup_history *h, const char *target);

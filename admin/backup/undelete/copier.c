@@ -188,21 +188,32 @@ static struct backup__inode *create(struct backup__copier *c, const struct backu
     return backup__inode_create(backup__copier_current(c)->inode, &op, buf_slice(&c->shown));
 }
 
+/* For a copy under another path, the advice to use --replace would roll back the original. */
+static void warn_of_volume(struct backup__copier *c, const struct backup__member *member)
+{
+    const char *path = backup__text(&c->shown);
+    const struct slice snapshot = c->job->snapshot->name;
+    if (backup__member_is_excluded(member))
+        backup__warn(c->job, PATH_FORMAT " is empty, because %s", path,
+                     backup__member_is_unscheduled(member)
+                         ? "scheduled snapshots leave out this volume; name a manual one with --from"
+                         : "snapshots leave out this volume");
+    if (c->replaces) return;
+    if (slice_eq(buf_slice(&c->from), buf_slice(&c->to)))
+        backup__warn(c->job,
+                     PATH_FORMAT " was a volume, but is restored as a plain directory. To get the volume back, remove "
+                                 "the directory and use --replace --from '%.*s'",
+                     path, (int)snapshot.n, (const char *)snapshot.p);
+    else
+        backup__warn(c->job, PATH_FORMAT " was a volume, but its copy is a plain directory without limits", path);
+}
+
 static void copy_directory(struct backup__copier *c, const struct backup__member *member, struct slice name)
 {
     push(c, create(c, member, name, 0), member)->is_new = true;
     merge_directory(c, member, NULL);
     complete_directory(c, member);
-    if (backup__member_is_unscheduled(member))
-        backup__warn(c->job,
-                     PATH_FORMAT
-                     " is empty, because scheduled snapshots leave out this volume; name a manual one with --from",
-                     backup__text(&c->shown));
-    if (backup__member_is_volume(member) && !c->replaces)
-        backup__warn(c->job,
-                     PATH_FORMAT " was a volume, but is restored as a plain directory. To get the volume back, remove "
-                                 "the directory and use --replace --from '%.*s' on its original path",
-                     backup__text(&c->shown), (int)c->job->snapshot->name.n, (const char *)c->job->snapshot->name.p);
+    if (backup__member_is_volume(member)) warn_of_volume(c, member);
 }
 
 static bool is_admitted(struct backup__copier *c, const struct backup__member *member)

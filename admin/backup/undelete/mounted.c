@@ -140,10 +140,11 @@ static bool find_version(struct backup_history *h, size_t age, struct backup_ver
 
 static bool is_unfinished(struct backup_history *h, const struct backup_version *version)
 {
-    char *path = mounted_version_path(versions_of(h), &versions_of(h)->v[version->age]);
-    bool is_marked = lgetxattr(path, FS_USER_MARK, NULL, 0) > 0;
+    const struct mounted_version *v = &versions_of(h)->v[version->age];
+    char *path = mounted_version_path(versions_of(h), v);
+    bool lacks_files = lgetxattr(path, FS_USER_MARK, NULL, 0) > 0 || mounted__is_omitted(AT_FDCWD, path, &v->st);
     free(path);
-    return is_marked;
+    return lacks_files;
 }
 
 static size_t find_interrupted(struct backup_history *h, const char *target)

@@ -293,6 +293,8 @@ static int copy_entry(struct copy *c, struct entry *e)
     const struct backup__guard guard = backup__guard_of(e->st.st_uid, e->st.st_gid, e->st.st_mode, slice_str(""));
     if (!backup__merge_admits(&c->merge, e->path, guard)) return 0;
     mark(c);
+    if (mounted__is_omitted(e->from_dir, e->from, &e->st))
+        backup__warn(c->job, PATH_FORMAT " is empty, because this snapshot leaves out the volume", e->path);
     return S_ISDIR(e->st.st_mode) ? copy_directory(c, e, false) : copy_leaf(c, e);
 }
 

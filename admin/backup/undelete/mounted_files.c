@@ -1,6 +1,7 @@
 /* mounted_files.c - see mounted_files.h. */
 #include "admin/backup/undelete/mounted_files.h"
 
+#include <dirent.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -51,6 +52,20 @@ struct backup__guard mounted__guard_at(const char *path)
     const struct backup__guard guard = mounted__guard_of(fd);
     close(fd);
     return guard;
+}
+
+bool mounted__is_omitted(int dir, const char *name, const struct stat *st)
+{
+    int fd = S_ISDIR(st->st_mode) && st->st_size ? openat(dir, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
+    DIR *list = fd < 0 ? NULL : fdopendir(fd);
+    if (!list && fd >= 0) close(fd);
+    if (!list) return false;
+    errno = 0;
+    const struct dirent *entry = readdir(list);
+    while (entry && (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0)) entry = readdir(list);
+    const bool lists_none = !entry && !errno;
+    closedir(list);
+    return lists_none;
 }
 
 int mounted__link(int fd, int dir, const char *name)

@@ -15,6 +15,10 @@ struct fs_attr mounted__attributes_of(const struct stat *st);
 struct backup__guard mounted__guard_of(int fd);
 struct backup__guard mounted__guard_at(const char *path);
 
+/* Returns whether this directory of a snapshot is a volume whose files the snapshot omits. It counts entries, but lists
+ * none. */
+bool mounted__is_omitted(int dir, const char *name, const struct stat *st);
+
 /* Gives the open file a further name. */
 int mounted__link(int fd, int dir, const char *name);
 /* Encodes a file's number and path for mounted__link_from(). */

@@ -5,6 +5,8 @@
 . "$TOP/tests/real/lib/lib.sh"
 # shellcheck source=tests/real/lib/admin.sh
 . "$TOP/tests/real/lib/admin.sh"
+# shellcheck source=tests/real/lib/quotas.sh
+. "$TOP/tests/real/lib/quotas.sh"
 isolate
 up --nodes 1 >/dev/null
 cd "$WORK"
@@ -58,6 +60,29 @@ q undelete "$M/db"
 expect 0 '^second$' cat "$M/db/table"
 q undelete --replace --from manual "$M/db"
 expect 0 '^first$' cat "$M/db/table"
+
+say "so does a user without an identity, and no empty copy passes for a complete one"
+chown -R $ANN "$M/db"
+chmod 777 "$M"
+q snapshot create -C "$D" owned
+head -c 8M /dev/urandom >"$M/old"
+q snapshot schedule -C "$D" --every 1d --keep 9 >/dev/null
+until_ok 30 sh -c "ls -d $M/.snapshots/every-*"
+every=$(basename "$M/.snapshots"/every-*)
+chmod a+rx "$WORK" "$WORK/.." "$D"
+own_undelete() { ann /proc/self/fd/9 undelete "$@" 9<"$QFS"; }
+rm "$M/db/table"
+expect 0 "from the snapshot 'owned'" own_undelete "$M/db"
+expect 0 '^first$' cat "$M/db/table"
+expect 0 "copy' is empty, because" own_undelete --from "$every" --to "$M/copy" "$M/db"
+expect 0 "second' is empty, because snapshots" q undelete --from owned --to "$M/second" "$M/cache"
+refute grep -e --replace <<<"$said"
+
+say "df in the volume omits the space that scheduled snapshots would give up"
+rm "$M/old"
+available() { stat -f -c '%a * %S' "$1"; }
+omits_space() { (($(available "$M/app") - $(available "$M/db") > 6000000)); }
+until_ok 60 omits_space
 
 say "a backup and its increments have the files and the option"
 q snapshot create -C "$D" later
