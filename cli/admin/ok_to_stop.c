@@ -56,18 +56,29 @@ static bool select_zone(struct selection *s, const struct cluster_facts *f, cons
     return found;
 }
 
-/* A host that is also the name of a zone stops its own members too, even if those are in another zone. */
-static void select_host(struct selection *s, const struct cluster_facts *f, const char *name)
+/* A host stops its members, whichever zones they are in. Returns their number, and selects none if it is below `least`. */
+static unsigned select_host(struct selection *s, const struct cluster_facts *f, const char *name, unsigned least)
 {
-    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
-        if (n->is_member && member_has_name(f, n, name)) select_member(s, n->member.id);
+    uint64_t ids[RAFT_PEERS_MAX];
+    unsigned count = 0;
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n && count < RAFT_PEERS_MAX; n++)
+        if (n->is_member && member_has_name(f, n, name)) ids[count++] = n->member.id;
+    for (unsigned i = 0; count >= least && i < count; i++) select_member(s, ids[i]);
+    return count;
+}
+
+/* Selects the zone and the host of that name, and returns whether there is either. */
+static bool select_place(struct selection *s, const struct cluster_facts *f, const char *name, bool only_groups)
+{
+    const bool is_zone = select_zone(s, f, name, only_groups);
+    const unsigned least = only_groups && !is_zone ? 2 : 1;
+    return select_host(s, f, name, least) >= least || is_zone;
 }
 
 static int select_operand(struct selection *s, struct admin *j, const char *name)
 {
     uint64_t id = member_of_this_machine(&j->f, j->cluster.dir, name);
-    const bool is_zone = name[strspn(name, "0123456789")] && select_zone(s, &j->f, name, true);
-    if (is_zone) select_host(s, &j->f, name);
+    const bool is_zone = name[strspn(name, "0123456789")] && select_place(s, &j->f, name, true);
     if (is_zone && !id) return EXIT_OK;
     const int code = id ? EXIT_OK : member_resolve(&j->f, name, &id);
     if (code) return code;
@@ -81,7 +92,7 @@ static int select_operand(struct selection *s, struct admin *j, const char *name
 static int resolve(struct selection *s, struct admin *j, char **names, int count, const char *zone)
 {
     int code = EXIT_OK;
-    if (zone && !select_zone(s, &j->f, zone, false))
+    if (zone && !select_place(s, &j->f, zone, false))
         return fail(EXIT_FAILED, "no zone is called '%s'; `quorumfs member list` shows the zones",
                     text_show(slice_str(zone)).text);
     for (int i = 0; !code && i < count; i++) code = select_operand(s, j, names[i]);

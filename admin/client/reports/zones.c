@@ -85,19 +85,38 @@ static unsigned locate_all(const struct cluster_facts *f, const struct forecast_
     return count + 1;
 }
 
+static bool is_one_machine(const struct location *all, unsigned count)
+{
+    for (unsigned m = 0; m < count; m++)
+        for (unsigned other = 0; other < m; other++)
+            if (!share_machine(&all[m], &all[other])) return false;
+    return true;
+}
+
+/* A machine is in one room, so a member without a zone gets that of another member on its machine. */
+static void spread_names(struct location *all, unsigned count)
+{
+    const char *names[RAFT_PEERS_MAX];
+    for (unsigned m = 0; m < count; m++) {
+        names[m] = all[m].zone;
+        for (unsigned other = 0; other < count && !names[m]; other++)
+            if (share_machine(&all[m], &all[other])) names[m] = all[other].zone;
+    }
+    for (unsigned m = 0; m < count; m++) all[m].zone = names[m];
+}
+
 /* A member joins the first zone with whose members it all agrees, so one without a key never links two machines. */
 struct zones zones_of(const struct cluster_facts *f, const struct forecast_change *change,
                       const struct status *newcomer)
 {
     struct location all[RAFT_PEERS_MAX];
     unsigned zone_of[RAFT_PEERS_MAX];
-    struct zones zones = {.is_one_machine = true};
-    for (unsigned m = 0, count = locate_all(f, change, newcomer, all); m < count; m++) {
+    const unsigned count = locate_all(f, change, newcomer, all);
+    struct zones zones = {.is_one_machine = is_one_machine(all, count)};
+    if (!zones.is_one_machine) spread_names(all, count); /* On one machine, zones only imitate a layout. */
+    for (unsigned m = 0; m < count; m++) {
         bool differs[RAFT_PEERS_MAX] = {false};
-        for (unsigned other = 0; other < m; other++) {
-            differs[zone_of[other]] |= !share_zone(&all[m], &all[other]);
-            zones.is_one_machine &= share_machine(&all[m], &all[other]);
-        }
+        for (unsigned other = 0; other < m; other++) differs[zone_of[other]] |= !share_zone(&all[m], &all[other]);
         for (zone_of[m] = 0; differs[zone_of[m]];) zone_of[m]++;
         struct zone *zone = &zones.v[zone_of[m]];
         zones.n += zone->n == 0;

@@ -39,6 +39,14 @@ done
 expect 2 "--zone does not apply" q join "$(q token create -C "$C" --role read-only)" --dir client --zone attic
 expect 1 "node 9 is not a member" q member zone 9 attic -C "$C"
 
+say "the name of one member's zone covers its whole machine"
+q member zone 1 attic -C "$C"
+q member zone 3 below -C "$C"
+expect 0 "^zone attic: nodes 1, 2" q member list -C "$C"
+for stopped in --zone=attic --zone=big big; do expect 1 "^not ok to stop" q member ok-to-stop $stopped -C "$C"; done
+expect 0 "^ok to stop" q member ok-to-stop --zone cellar --wait 30s -C "$C"
+q member zone 2 guest -C "$C"
+
 say "init and join change the options of any member, and a zone's name stays text"
 # shellcheck disable=SC2016 # Nothing may expand it.
 room='<b>Ann'\''s "room" $(touch ran)'
@@ -51,7 +59,7 @@ seats_are "$C" "1:voter 2:voter 3:voter"
 advises zone-at-risk "Move one of nodes 1 .big. and 3 .cellar."
 expect 1 "^not ok to stop" q member ok-to-stop "$room" -C "$C"
 q status -C "$C" --json | python3 -c 'import json, sys
-assert [m["zone"] for m in sorted(json.load(sys.stdin)["members"], key=lambda m: m["id"])] == sys.argv[1:]' "$room" big "$room"
+assert [m["zone"] for m in sorted(json.load(sys.stdin)["members"], key=lambda m: m["id"])] == sys.argv[1:]' "$room" guest "$room"
 expect 0 'subject="zone <b>Ann.s \\"room\\" ' curl -s "http://$page/metrics"
 page_shows $page '#warnings' "zone <b>Ann's" '#members' "<b>Ann's"
 refute test -e ran

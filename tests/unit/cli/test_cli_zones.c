@@ -52,6 +52,8 @@ static void test_members_that_fail_together(void **state)
         {JOINED ON("big", "1"), ON("small", "2"), NULL, "zone big"},
         {JOINED ON("pod-a", "1"), ON("pod-b", "2"), ON("pod-a", "1"), "zone big"},
         {"zone.1 a\nzone.3 b\n" ON("big", "1"), ON("small", "2"), ON("big", "1"), NULL},
+        {"zone.3 a\n" ON("big", "1"), ON("small", "2"), ON("big", "1"), "zone a, with nodes 1 (big) and 3 (big)"},
+        {"zone.1 a\n" ON("big", "1"), ON("small", "2"), ON("big", "3"), NULL},
         {"zone.1 a\nzone.2 a\n" ON("big", "1"), ON("big", "1"), ON("big", "1"), "zone a, with nodes 1 and 2"},
         {"zone.2 big\n" ON("big", "1"), ON("guest", "2"), ON("third", "3"), "zone big, with nodes 1 (big) and 2"},
         {"zone.1 a\nzone.2 a\nzone.3 a\n" ON("x", "1"), ON("y", "2"), ON("z", "3"), "nodes 1 (x), 2 (y) and 3 (z)"},
