@@ -1,5 +1,5 @@
-/* zone_setting.h - names the zone of a member, for `member zone`, `init` and `join`. Both functions print their errors,
- * and return an exit code. */
+/* zone_setting.h - names the zone of a member, for `member zone`, `init` and `join`. The functions that return an
+ * exit code print their errors. */
 #ifndef QFS_CLUSTER_ZONE_SETTING_H
 #define QFS_CLUSTER_ZONE_SETTING_H
 
@@ -7,6 +7,8 @@
 
 /* Accepts the empty name, which stands for the member's machine. */
 int zone_check_name(const char *command, const char *name);
+/* Returns whether the cluster can store zones. It needs a successful admin_find_leader(). */
+bool zone_can_be_named(const struct admin *j);
 /* It needs a successful admin_find_leader(), and refreshes the facts. */
 int zone_set(struct admin *j, uint64_t id, const char *name);
 
