@@ -94,18 +94,24 @@ static void print_rest(const struct node_facts *leader)
     for (size_t i = 0; i < leader->status.connected_mounts.n; i++) print_mount(&leader->status.connected_mounts.v[i]);
 }
 
-static void print_lost(const struct node_facts *n, const struct status_loss *loss)
+static void print_lost(const char *node, const struct status_loss *loss)
 {
-    printf("node %" PRIu64 ": lost, at least in part: bytes %" PRIu64 " to %" PRIu64 " of %s\n", n->member.id, loss->offset,
+    printf("%s: lost, at least in part: bytes %" PRIu64 " to %" PRIu64 " of %s\n", node, loss->offset,
            loss->offset + loss->length - 1, loss->name);
 }
 
-static void print_absent_disk(void *found, const struct node_facts *n, const struct status_disk *disk)
+struct absent_disks {
+    const struct cluster_facts *facts;
+    bool found;
+};
+
+static void print_absent_disk(void *arg, const struct node_facts *n, const struct status_disk *disk)
 {
+    struct absent_disks *disks = arg;
     if (!disk->faulty) return;
-    printf("The disk %s of node %llu may still hold this data. Bring it back before you delete the files.\n", disk->path,
-           (unsigned long long)n->member.id);
-    *(bool *)found = true;
+    printf("The disk %s of %s may still hold this data. Bring it back before you delete the files.\n", disk->path,
+           member_label(disks->facts, n->member.id).text);
+    disks->found = true;
 }
 
 /* What needs somebody: members that lack space, files that have lost bytes. */
@@ -121,21 +127,22 @@ static void print_needs(const struct cluster_facts *f)
         if (!status_nonzero(n->status.lost_parts)) continue;
         if (!lost) printf("\n");
         lost = true;
-        for (size_t k = 0; k < n->status.losses.n; k++) print_lost(n, &n->status.losses.v[k]);
+        const struct member_words node = member_label(f, n->member.id);
+        for (size_t k = 0; k < n->status.losses.n; k++) print_lost(node.text, &n->status.losses.v[k]);
         if (status_nonzero(n->status.lost_more))
-            printf("node %llu: the list is full; further losses appear after these files are restored or deleted\n",
-                   (unsigned long long)n->member.id);
+            printf("%s: the list is full; further losses appear after these files are restored or deleted\n", node.text);
     }
     if (!lost) return;
     bool silent = false;
+    struct absent_disks disks = {.facts = f};
     for (unsigned i = 0; i < f->n; i++) {
-        disks_each(&f->nodes[i], print_absent_disk, &silent);
+        disks_each(&f->nodes[i], print_absent_disk, &disks);
         if (f->nodes[i].answered || f->nodes[i].seat[0] == '-') continue;
-        printf("Node %llu does not answer and may still hold this data. Start it before you delete the files.\n",
-               (unsigned long long)f->nodes[i].member.id);
+        printf("Start %s before you delete the files. It does not answer and may still hold this data.\n",
+               member_label(f, f->nodes[i].member.id).text);
         silent = true;
     }
-    if (!silent) printf("No member holds this data, so reading it fails with EIO.\n");
+    if (!silent && !disks.found) printf("No member holds this data, so reading it fails with EIO.\n");
 }
 
 static void add_json(json_t *ctx, const char *key, const char *val)

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "admin/client/member_name.h"
 #include "admin/client/reports/copies.h"
 #include "admin/client/reports/diagnose.h"
 #include "util/text.h"
@@ -235,12 +236,12 @@ void at_risk_print(FILE *to, const struct at_risk *list) { at_risk_each(list, pr
 
 void at_risk_free(struct at_risk *list) { buf_free(&list->records); }
 
-static void print_dependents(const struct kv_copies_status *status, uint64_t id, const struct at_risk *files,
-                             uint64_t bytes)
+static void print_dependents(const struct cluster_facts *f, const struct kv_copies_status *status, uint64_t id,
+                             const struct at_risk *files, uint64_t bytes)
 {
     const bool is_known = bytes != AT_RISK_UNKNOWN;
-    fprintf(stderr, "node %" PRIu64 " %s the only copy%s of %s of file data\n", id, is_known ? "has" : "may have",
-            status->parity.coded_bytes ? ", or a column that cannot be rebuilt," : "",
+    fprintf(stderr, "%s %s the only copy%s of %s of file data\n", member_label(f, id).text,
+            is_known ? "has" : "may have", status->parity.coded_bytes ? ", or a column that cannot be rebuilt," : "",
             sized(is_known ? bytes : kv_copies_member(status, id)->last_copy_bytes).text);
     at_risk_print(stderr, files);
     if (!is_known)
@@ -249,7 +250,7 @@ static void print_dependents(const struct kv_copies_status *status, uint64_t id,
                level_release(LEVEL_0_12));
     for (const struct kv_member_copies *m = status->members; is_known && m < status->members + status->nmembers; m++)
         if (m->id != id && !m->reachable && !m->witness)
-            notice("note: node %" PRIu64 " does not answer either, and may have some of that data", m->id);
+            notice("note: %s does not answer either, and may have some of that data", member_label(f, m->id).text);
 }
 
 bool at_risk_list_last_copies(const struct cluster_facts *f, uint64_t id)
@@ -269,7 +270,7 @@ bool at_risk_list_last_copies(const struct cluster_facts *f, uint64_t id)
     if (err)
         notice("cannot list the files that would be lost: %s", err == -ETIMEDOUT ? NO_ANSWER_TEXT : err_text(err));
     else if (files.records.n)
-        print_dependents(&status, id, &files, bytes);
+        print_dependents(f, &status, id, &files, bytes);
     at_risk_free(&files);
     return may_lose;
 }

@@ -104,4 +104,7 @@ halt "m$holder"
 until_ok 30 holds "not m[$holder]['reachable']"
 expect 0 "anyway, which loses that data" q member remove -C m4 "$holder" --force
 grep -q big <<<"$said" || die "the file is not listed: $said"
+grep -Eq "^node $holder \(.+\) has the only copy" <<<"$said" || die "the host is not named: $said"
+names_loser() { ! q kv get big -C m4 &>/dev/null && q status -C m4 | grep -Eq '^node [0-9]+ \(.+\): lost, at least in part'; }
+until_ok 60 names_loser
 expect 1 "is the last storage member" q member remove -C m4 "$(figure 'min(m)')"
