@@ -644,8 +644,8 @@ See VOLUMES.md. All subcommands but *list* and *export* need the role admin. *--
 	Print all volumes with their limits, options and claims, and the quotas of users and groups, as JSON. See S3.md.
 
 *volume import* [*--no-limits*]
-	Read that from stdin, create the missing volumes, and apply the settings. *--no-limits* omits the limits, quotas and
-	claims, so that the files can be restored first. The command can be repeated.
+	Read that from stdin, create the missing volumes, and apply the settings. *--no-limits* omits the claims, and removes
+	the limits of those volumes and quotas, so that the files can be restored first. The command can be repeated.
 
 ## volume-plugin
 

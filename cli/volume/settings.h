@@ -11,8 +11,8 @@ enum { SETTINGS_VERSION = 1 };
 
 /* Prints nothing to stdout unless it has read everything. */
 int volume_settings_export(struct volumes *v);
-/* Reads stdin, and changes nothing unless the whole document is valid. It can be repeated. Without `limits`, it only
- * prepares the volumes for their files, which may exceed a limit that was lowered. */
+/* Reads stdin, and changes nothing unless the whole document is valid. It can be repeated. Without `limits`, it
+ * removes the limits instead of setting them, because the files that follow may exceed one that was lowered. */
 int volume_settings_import(struct volumes *v, bool limits);
 
 #endif

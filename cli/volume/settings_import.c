@@ -170,10 +170,10 @@ static int find_or_create(struct volumes *v, const struct wanted_volume *wanted,
     return volumes_create(v, wanted->path, &(struct fs_volume){.no_snapshots = !wanted->snapshots});
 }
 
-static int set_options(struct volumes *v, const struct wanted_volume *wanted, uint64_t ino, bool limits)
+static int set_options(struct volumes *v, const struct wanted_volume *wanted, uint64_t ino)
 {
     const uint32_t schedule = wanted->snapshots && kv_client_level(v->client.kv) >= LEVEL_0_12 ? KV_UNSCHEDULED : 0;
-    const uint32_t changed = FS_LIMIT_EXEMPT | schedule | (limits ? FS_LIMIT_RETAINED : 0);
+    const uint32_t changed = FS_LIMIT_EXEMPT | schedule | FS_LIMIT_RETAINED;
     const uint32_t given = (wanted->user_quotas ? 0 : FS_LIMIT_EXEMPT) | (wanted->limit.given & FS_LIMIT_RETAINED) |
                            (wanted->scheduled_snapshots ? 0 : KV_UNSCHEDULED);
     const struct kv_op op =
@@ -188,13 +188,13 @@ static int set_options(struct volumes *v, const struct wanted_volume *wanted, ui
 static int import_volume(struct volumes *v, const struct wanted_volume *wanted, bool limits)
 {
     const struct fs_amount limit = {wanted->limit.bytes, wanted->limit.files};
+    const bool has_claim = limits && wanted->claim.n;
     uint64_t ino;
     int err = find_or_create(v, wanted, &ino);
-    if (!err) err = set_options(v, wanted, ino, limits);
+    if (!err) err = set_options(v, wanted, ino);
     if (!err && wanted->exclusive) err = add_mark(v, ino, KV_EXCLUSIVE_XATTR, slice_str(""));
-    if (err || !limits) return err;
-    if (wanted->claim.n) err = add_mark(v, ino, DRIVER_RESTORED_XATTR, slice_str(""));
-    if (!err && wanted->claim.n) err = add_mark(v, ino, DRIVER_LABEL_XATTR, buf_slice(&wanted->claim));
+    if (!err && has_claim) err = add_mark(v, ino, DRIVER_RESTORED_XATTR, slice_str(""));
+    if (!err && has_claim) err = add_mark(v, ino, DRIVER_LABEL_XATTR, buf_slice(&wanted->claim));
     return err ? err : volumes_set(v, wanted->path, limit, KV_VOLUME_BYTES | KV_VOLUME_FILES);
 }
 
@@ -216,6 +216,7 @@ static int import_volumes(struct volumes *v, const json_t *rows, bool limits)
     for (size_t i = 0; i < json_array_size(rows) && !ends_import(last); i++) {
         struct wanted_volume wanted;
         check(get_volume(json_array_get(rows, i), &wanted));
+        if (!limits) wanted.limit = (struct fs_limits){0};
         int err = import_volume(v, &wanted, limits);
         buf_free(&wanted.claim);
         if (!err) continue;
@@ -228,13 +229,13 @@ static int import_volumes(struct volumes *v, const json_t *rows, bool limits)
 /* ---- quotas ---- */
 
 /* Only the last one waits for the count and for the mounts. */
-static int import_quotas(struct volumes *v, const json_t *rows)
+static int import_quotas(struct volumes *v, const json_t *rows, bool limits)
 {
     int err = 0;
     for (size_t i = 0; i < json_array_size(rows) && !err; i++) {
         struct fs_account account;
         check(get_quota(json_array_get(rows, i), &account));
-        const struct kv_op op = kv_op_quota_set(account.id, FS_LIMITS_OF_OWNERS, account.limit);
+        const struct kv_op op = kv_op_quota_set(account.id, FS_LIMITS_OF_OWNERS, limits ? account.limit : (struct fs_limits){0});
         err = i + 1 < json_array_size(rows) ? call(v, &op, NULL) : quotas_set(&v->client, &op, v->timeout_ms);
     }
     if (err) notice("cannot import the quotas: %s", quotas_explain(err));
@@ -250,8 +251,8 @@ int volume_settings_import(struct volumes *v, bool limits)
                     text_show(slice_str(problem.text)).text);
     int code = check_document(document);
     int err = code ? 0 : import_volumes(v, json_object_get(document, "volumes"), limits);
-    if (!code && limits && !ends_import(err)) {
-        int of_quotas = import_quotas(v, json_object_get(document, "quotas"));
+    if (!code && !ends_import(err)) {
+        int of_quotas = import_quotas(v, json_object_get(document, "quotas"), limits);
         if (of_quotas) err = of_quotas;
     }
     json_decref(document);

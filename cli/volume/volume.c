@@ -63,7 +63,7 @@ static const struct option_row options[] = {
      "keep them only in manual snapshots, backups and standbys; for databases", .verbs = "create set"},
     {"--scheduled-snapshots", OPTION_OFF, FIELD(unscheduled), "include them in scheduled snapshots again",
      .verbs = "set"},
-    {"--no-limits", OPTION_ON, FIELD(no_limits), "only prepare the volumes for the restore of their files",
+    {"--no-limits", OPTION_ON, FIELD(no_limits), "remove the limits instead, for the restore of the files",
      .verbs = "import"},
     {"--absolute", OPTION_ON, FIELD(absolute), "PATH starts at the root of the cluster, and never leads into a mount"},
     {"--json", OPTION_ON, FIELD(json), "print the list as JSON", .verbs = "list"},

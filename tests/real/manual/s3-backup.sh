@@ -57,7 +57,7 @@ kill -9 -- "-$(<killed)"
 until_ok 30 on 1 "flock --nonblock /run/quorumfs-restic.lock true"
 on 1 "findmnt /mnt/nightly; test -e /mnt/quorumfs/.snapshots/restic"
 
-say "that night reads only the changed file, and not what is written after its snapshot"
+say "that night reads only the changed file and the settings, and not what is written after its snapshot"
 on 2 'cd /mnt/quorumfs/ann; echo more >>private-name; rm deleted'
 tree 2 >expected
 on 2 'echo scratch >/mnt/quorumfs/cache/scratch'
@@ -67,7 +67,7 @@ cat >slow/restic <<S
 echo late >/mnt/quorumfs/late
 exec $(command -v restic) "\$@" --quiet=false
 S
-expect 0 'Files: +0 new, +1 changed, +2 unmodified' on 1 "PATH=$WORK/slow:\$PATH $WORK/nightly"
+expect 0 'Files: +0 new, +2 changed, +2 unmodified' on 1 "PATH=$WORK/slow:\$PATH $WORK/nightly"
 is_clean
 with_restic "restic check --read-data"
 

@@ -40,10 +40,11 @@ q volume create $'/odd\xff\n' --retained 1G --no-user-quotas
 q volume create /lowered
 echo page >"$M/volumes/wiki/start"
 echo row >"$M/claims/pvc-orders/table"
-head -c 2M /dev/urandom >"$M/lowered/large"
+head -c 2M /dev/urandom | tee large >"$M/lowered/large"
+chown 1234 "$M/lowered/large"
 q volume set /lowered --size 1M --files 5
 q quota set --default --size 1G
-q quota set 1234 --files 7
+q quota set 1234 --files 7 --size 1M
 q quota set --group 99 --size 0
 
 say "the night is silent unless it omits files"
@@ -55,6 +56,13 @@ rm "$M/cache/scratch"
 settings >before
 q volume export >document
 
+say "a night that cannot save the files saves no newer settings either"
+q volume create /later
+q volume set /volumes/wiki --size 60M
+mkdir failing
+printf '#!/bin/sh\ncase "$*" in backup*" ." | backup*" . "*) exit 1 ;; esac\nexec %s "$@"\n' "$(command -v restic)" | install /dev/stdin failing/restic
+PATH=$WORK/failing:$PATH expect 1 '' recipe "Every night"
+
 say "the cluster and Kubernetes are lost"
 stop
 rm -r "$D" kubernetes.json
@@ -65,6 +73,12 @@ done
 expect 1 'not the output' q volume import </dev/null
 [ -z "$(ls "$M")" ] || die "invalid input has changed the cluster"
 recipe "Restoring into a new cluster"
+settings | diff before -
+expect 0 '^cache claims lowered odd.* volumes $' sh -c "LC_ALL=C ls -Aq $M | tr '\n' ' '"
+
+say "the restore can be repeated, although files exceed their limits"
+recipe "Restoring into a new cluster"
+cmp large "$M/lowered/large"
 settings | diff before -
 expect 0 'Mountpoint' call VolumeDriver.Mount '{"Name": "wiki", "ID": "1"}'
 expect 0 '^page$' cat "$M/volumes/wiki/start"
