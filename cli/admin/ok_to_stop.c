@@ -56,7 +56,8 @@ static bool select_zone(struct selection *s, const struct cluster_facts *f, cons
     return found;
 }
 
-/* A host stops its members, whichever zones they are in. Returns their number, and selects none if it is below `least`. */
+/* A host stops its members, whichever zones they are in. Returns their number, and selects none if it is below `least`.
+ */
 static unsigned select_host(struct selection *s, const struct cluster_facts *f, const char *name, unsigned least)
 {
     uint64_t ids[RAFT_PEERS_MAX];

@@ -235,7 +235,8 @@ static int import_quotas(struct volumes *v, const json_t *rows, bool limits)
     for (size_t i = 0; i < json_array_size(rows) && !err; i++) {
         struct fs_account account;
         check(get_quota(json_array_get(rows, i), &account));
-        const struct kv_op op = kv_op_quota_set(account.id, FS_LIMITS_OF_OWNERS, limits ? account.limit : (struct fs_limits){0});
+        const struct kv_op op =
+            kv_op_quota_set(account.id, FS_LIMITS_OF_OWNERS, limits ? account.limit : (struct fs_limits){0});
         err = i + 1 < json_array_size(rows) ? call(v, &op, NULL) : quotas_set(&v->client, &op, v->timeout_ms);
     }
     if (err) notice("cannot import the quotas: %s", quotas_explain(err));

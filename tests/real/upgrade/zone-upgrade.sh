@@ -9,7 +9,7 @@ QFS=$old as_host first init --dir m1 --address "$(addr 1)" --no-mount >/dev/null
 token=$(q token create -C "$C")
 expect 0 "warning: the zone of node 2 .*quorumfs join --zone attic" \
     as_host second join "$token" --dir m2 --address "$(addr 2)" --no-mount --zone attic
-advice=$(grep -Po 'upgrade them, and run `quorumfs \K[^`]*' <<<"$said")
+advice=$(grep -Po 'upgrade them, and run .quorumfs \K.*(?=.$)' <<<"$said")
 seats_are "$C" "1:voter 2:learner"
 expect 1 "still its machine" eval "as_host second $advice"
 
