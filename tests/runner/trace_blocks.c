@@ -2,19 +2,27 @@
  *
  * The record is a shared mapping, so it includes daemons that a test kills, which gcov would miss. Its file is in
  * $QFS_COVERAGE, and is named after the size of the program, because tests run copies under other names. It has one
- * byte for each four bytes of the program. */
+ * byte for each four bytes of the program.
+ *
+ * On x86-64, each block calls the tracer only once, so a test takes about as long as in an ordinary build. */
 #include <fcntl.h>
 #include <limits.h>
+#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/auxv.h>
+#include <string.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+/* The linker and the compiler have chosen these names. Each instrumented block calls the function. */
+extern unsigned char __executable_start[], etext[]; /* NOLINT */
+void __sanitizer_cov_trace_pc(void);                /* NOLINT */
+
 static unsigned char *executed;
-static uintptr_t program_start, slots;
+static uintptr_t slots;
+static bool is_code_writable;
 
 __attribute__((constructor)) static void open_record(void)
 {
@@ -31,14 +39,29 @@ __attribute__((constructor)) static void open_record(void)
     close(fd);
     if (record == MAP_FAILED) return;
     executed = record;
-    program_start = getauxval(AT_PHDR) & ~(uintptr_t)4095; /* The program headers follow the ELF header. */
     slots = (uintptr_t)size;
+    const size_t code_bytes = (uintptr_t)etext - (uintptr_t)__executable_start;
+    is_code_writable = mprotect(__executable_start, code_bytes, PROT_READ | PROT_WRITE | PROT_EXEC) == 0;
 }
 
-/* With -fsanitize-coverage=trace-pc, the compiler calls this in each block. */
-void __sanitizer_cov_trace_pc(void); /* NOLINT: the compiler has chosen the name. */
+/* Turns the call before `next` into a comparison of the same length. Only one byte changes, so other threads execute
+ * either instruction whole. A function that ends with a jump to the tracer leaves the address of another call. */
+static void remove_call(unsigned char *next)
+{
+#ifdef __x86_64__
+    enum { CALL = 0xe8, TEST_EAX = 0xa9, LENGTH = 5 };
+    int32_t distance;
+    memcpy(&distance, next - sizeof distance, sizeof distance);
+    if (next[-LENGTH] == CALL && (uintptr_t)(next + distance) == (uintptr_t)__sanitizer_cov_trace_pc)
+        next[-LENGTH] = TEST_EAX;
+#endif
+}
+
 void __sanitizer_cov_trace_pc(void)
 {
-    const uintptr_t slot = ((uintptr_t)__builtin_return_address(0) - program_start) / 4;
-    if (slot < slots && !executed[slot]) executed[slot] = 1;
+    unsigned char *next = __builtin_return_address(0);
+    const uintptr_t slot = ((uintptr_t)next - (uintptr_t)__executable_start) / 4;
+    if (slot >= slots) return;
+    if (!executed[slot]) executed[slot] = 1;
+    if (is_code_writable) remove_call(next);
 }
