@@ -259,4 +259,5 @@ def main():
     sys.exit(1 if survived or bad else 0)
 
 
-main()
+if __name__ == "__main__":
+    main()
