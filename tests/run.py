@@ -7,14 +7,11 @@ See docs/dev/TESTING.md."""
 import argparse
 import contextlib
 import os
-import shutil
-import signal
 import sys
-import tempfile
 import textwrap
 import time
 
-from runner import budget, catalog, changed, closest, coverage, load, platforms, processes
+from runner import budget, catalog, changed, closest, coverage, load, platforms, scratch
 from runner.build import (OPTIMIZED, QUICKSTART, SANITIZED, THREAD_SANITIZED, Build, build_releases, install_packages,
                           run_quietly, share_compiler_cache)
 from runner.execute import deadline
@@ -52,10 +49,12 @@ def make_parser():
     tiers.add_argument("--arm64", action="store_true",
                        help="cross-build, run the fast unit tests under QEMU, and compare seeds with the native build")
     tiers.add_argument("--for", dest="sources", metavar="FILE", nargs="+",
-                       help="run the cheapest tests that execute these source files, in about a minute for each")
-    tiers.add_argument("--coverage", nargs="?", choices=("write", "check"), const="write",
-                       help="write the table that --for uses, from an instrumented run of the gate's tests, or check "
-                            "that it has all files and no obsolete test")
+                       help="run the cheapest tests that execute these source files, for at most about a minute each, "
+                            "and stop at the first failure")
+    tiers.add_argument("--coverage", nargs="?", choices=("write", "add", "check"), const="write",
+                       help="write the table that --for uses, from an instrumented run of the gate's tests; add only "
+                            "the rows of new files, from the named tests; or check that it has all files and no "
+                            "obsolete test")
     parser.add_argument("--guest", metavar="NAME", action="append",
                         help=f"with --old-kernel, boot only this one of {', '.join(platforms.GUESTS)}, or the kernel "
                              "that is unpacked in this directory")
@@ -119,10 +118,8 @@ def parse_arguments():
     check_platform(parser, args)
     if args.changed and (args.names or args.old_kernel or args.systemd):
         parser.error("--changed cannot be combined with names, --old-kernel or --systemd")
-    if (args.sources or args.coverage) and (args.names or args.changed or args.distro):
-        parser.error("--for and --coverage cannot be combined with names, --changed or --distro")
-    if args.coverage and (args.build_dir or args.list or args.real or args.record or args.load or args.repeat != 1):
-        parser.error("--coverage can be combined only with --jobs")
+    if args.sources and (args.names or args.changed or args.distro):
+        parser.error("--for cannot be combined with names, --changed or --distro")
     if args.since and not args.changed:
         parser.error("--since needs --changed")
     if args.record and (args.load or args.tier == "long"):
@@ -191,8 +188,10 @@ def run_tests(args, selection, base, results, phases):
     fuzzers = list(catalog.fuzzers(selection)) if args.tier == "long" and not (args.real or args.build_dir) else []
     cases = list(catalog.cases(main, selection, base, main.finds_races))
     selection.require_matches()
+    is_closest = isinstance(selection.changes, closest.Closest)
+    queue = selection.changes.arrange(programs + cases) if is_closest else programs + fuzzers + cases
     if args.list:
-        sys.stdout.writelines(test.name + "\n" for test in programs + lint + fuzzers + cases)
+        sys.stdout.writelines(test.name + "\n" for test in lint + queue)
         return
     if is_gate(args) and not args.record:
         budget.require_durations((test.name for test in programs + cases), recorded_durations())
@@ -208,7 +207,7 @@ def run_tests(args, selection, base, results, phases):
         run_queue(lint, args.jobs, results.add)
     with load.busy_processors() if args.load else contextlib.nullcontext():
         with phases.timing("tests"):
-            run_queue(programs + fuzzers + cases, args.jobs, results.add, args.repeat)
+            run_queue(queue, args.jobs, results.add, args.repeat, until_failure=is_closest)
         if is_whole_tier(args) and args.repeat == 1:
             measure_rates(results, args.jobs)
     if args.record:
@@ -222,21 +221,12 @@ def selections(args):
         return [catalog.Selection(args.tier, [], closest.of_arguments(args.sources))]
     if not args.changed:
         return [catalog.Selection(args.tier, args.names)]
-    first = closest.Closest(changed.files_since(args.since or "HEAD"))
+    first = closest.Closest(changed.files_since(args.since or "HEAD"), closest.read())
     return [catalog.Selection(args.tier, [], changes) for changes in (first, changed.Changes(first.files, first.names))]
 
 
-def check_coverage_table():
-    everything = catalog.Selection("long", [])
-    build = Build(*QUICKSTART)
-    tests = [*catalog.programs(build, everything, lambda suites: True), *catalog.cases(build, everything, "")]
-    if stale := closest.staleness(closest.read(), closest.source_files(), {test.name for test in tests}):
-        sys.exit("\n".join([*stale, "test: tests/runner/closest.txt is out of date; run sudo scripts/test --coverage"]))
-    print("tests/runner/closest.txt is up to date")
-
-
 def packages_for(args):
-    if args.coverage == "write" or args.sources:
+    if args.sources:
         return ["--basic-tests" if args.list else "--gate"]
     if args.kubernetes:
         return ["--basic-tests", "--kubernetes"]
@@ -270,8 +260,6 @@ def summarize(args, selection, results, phases, seconds):
         results.print_repetitions()
     if selection.changes:
         print(f"selected by {len(selection.changes.files)} files; --full tests everything")
-    elif args.coverage:
-        print("the table was not written" if results.failed else "wrote tests/runner/closest.txt")
     elif selection.tier in ("basic", "quick") and not selection.words:
         print(f"left to --gate, --full and --long: sanitizers and {len(selection.left_out)} tests")
     elif not selection.words:
@@ -282,29 +270,13 @@ def summarize(args, selection, results, phases, seconds):
     results.print_verdict()
 
 
-def clean_up_on_signals(base):
-    """The handler replaces the process, which stops the threads that would otherwise start more tests."""
-    def handler(number, _frame):
-        os.execv(sys.executable, [sys.executable, os.path.abspath(__file__), "--clean-up", str(number), base])
-
-    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
-        if signal.getsignal(number) != signal.SIG_IGN:      # nohup ignores SIGHUP.
-            signal.signal(number, handler)
-
-
-def clean_up(number, base):
-    processes.kill_descendants()
-    processes.reap(base)
-    shutil.rmtree(base, ignore_errors=True)
-    print("interrupted: all test processes were stopped and their mounts removed")
-    return 128 + number
-
-
 def main():
     if sys.argv[1:2] == ["--clean-up"]:
-        return clean_up(int(sys.argv[2]), sys.argv[3])
+        return scratch.clean_up(int(sys.argv[2]), sys.argv[3])
     args = parse_arguments()
     deadline(0)     # This rejects a bad factor before anything is installed.
+    if args.coverage:
+        return coverage.command(args)
     if args.systemd:
         return platforms.run_under_systemd(args.names)
     if args.portable:
@@ -320,26 +292,15 @@ def main():
     share_compiler_cache()
     if args.old_kernel:
         return platforms.run_on_old_kernel(args)
-    if args.coverage == "check":
-        return check_coverage_table()
     stages = selections(args)
     start, results = time.monotonic(), Results()
-    base = tempfile.mkdtemp(prefix="quorumfs-test-", dir=os.environ.get("TMPDIR", "/var/tmp"))
-    clean_up_on_signals(base)
-    try:
+    with scratch.directory(results) as base:
         if args.arm64:
             platforms.run_on_arm64(args, stages[0], results)
-        elif args.coverage:
-            coverings = coverage.measure(base, args.jobs, results.add)
-            if not results.failed:
-                closest.write(coverings)
         else:
             for selection in stages:
                 if not results.failed:
                     run_tests(args, selection, base, results, phases)
-    finally:
-        if not any(run.test.scratch for run in results.failed):
-            shutil.rmtree(base, ignore_errors=True)
     if args.list:
         return 0
     summarize(args, stages[-1], results, phases, time.monotonic() - start)

@@ -46,6 +46,11 @@ class Test:
         return dataclasses.replace(self, log=f"{self.log.removesuffix('.log')}.{number}.log", show=False,
                                    cwd=f"{self.cwd}.{number}" if self.scratch else self.cwd)
 
+    def part(self, name):
+        """Returns one cmocka test or story of this program. It fails if the program no longer has it."""
+        return dataclasses.replace(self, name=f"{self.name}:{name}", log=f"{self.log.removesuffix('.log')}.{name}.log",
+                                   env=self.env | {"QFS_ONLY": name}, expect=rf"\] {name}\n")
+
 
 @dataclasses.dataclass
 class Run:

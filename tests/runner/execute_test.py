@@ -57,6 +57,19 @@ class Cases(unittest.TestCase):
         schedule.run_queue([test], 2, self.results.add, repeat)
         return self.results.runs[-1]
 
+    def program(self, name, script):
+        return execute.Test(name, ["sh", "-c", script], str(self.base / f"{name}.log"), 100)
+
+    def test_the_closest_tests_run_in_order_until_one_fails(self):
+        tests = [self.program("first", "true"), self.program("second", "false"), self.program("third", "true")]
+        tests[2].limit *= 2     # Otherwise this one would start first.
+        schedule.run_queue(tests, 1, self.results.add, until_failure=True)
+        self.assertEqual([run.test.name for run in self.results.runs], ["first", "second"])
+
+    def test_a_part_fails_if_its_program_does_not_run_it(self):
+        program = self.program("parts", '[ "$QFS_ONLY" != present ] || echo "[ RUN      ] present"')
+        self.assertEqual([self.run_case(program.part(name)).failed for name in ("present", "absent")], [False, True])
+
     def verdict(self):
         with contextlib.redirect_stdout(io.StringIO()) as text:
             self.results.print_verdict()

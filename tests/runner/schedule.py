@@ -24,7 +24,7 @@ def record_durations(runs, existing=None):
     durations = {name: times for name, times in recorded_durations().items() if existing is None or name in existing}
     passes = {}
     for run in runs:
-        if run.outcome == 0:
+        if run.outcome == 0 and "QFS_ONLY" not in run.test.env:
             passes.setdefault(run.test.name, []).append((run.seconds, run.cpu))
     durations.update({name: tuple(map(statistics.median, zip(*times))) for name, times in passes.items()})
     with open(DURATIONS, "w") as f:
@@ -45,14 +45,16 @@ def next_test(waiting, running, cores, durations):
     return next((test for test in waiting if test.name not in names and not (test.alone and running)), None)
 
 
-def run_queue(tests, cores, report, repeat=1):
+def run_queue(tests, cores, report, repeat=1, until_failure=False):
     """Runs each test `repeat` times and passes each run to report().
 
-    The longest tests start first, and those that must run alone come last."""
+    The longest tests start first, and those that must run alone come last. With `until_failure`, the tests start in
+    the given order instead, and none starts after one has failed."""
     durations = recorded_durations()
-    ordered = sorted(tests, key=lambda test: -durations.get(test.name, (test.limit,))[0])
-    waiting = [test.repetition(number) if number > 1 else test for number in range(1, repeat + 1) for test in ordered]
-    waiting.sort(key=lambda test: test.alone)
+    if not until_failure:
+        tests = sorted(tests, key=lambda test: -durations.get(test.name, (test.limit,))[0])
+    waiting = [test.repetition(number) if number > 1 else test for number in range(1, repeat + 1) for test in tests]
+    waiting.sort(key=lambda test: test.alone and not until_failure)
     running = {}
     with concurrent.futures.ThreadPoolExecutor(max(len(tests), 1)) as pool:
         while waiting or running:
@@ -64,3 +66,5 @@ def run_queue(tests, cores, report, repeat=1):
                 run = future.result()
                 run.beside = tuple(test.name for test in running.values())
                 report(run)
+                if until_failure and run.failed:
+                    waiting.clear()

@@ -1,5 +1,7 @@
 #!/usr/bin/env python3
 """Tests the selection of tests by changed files, the gate's budget, and the deadline for frozen processes."""
+import contextlib
+import io
 import os
 import subprocess
 import sys
@@ -9,7 +11,7 @@ from pathlib import Path
 from types import SimpleNamespace
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from runner import TOP, budget, catalog, changed, closest, execute  # noqa: E402
+from runner import TOP, budget, catalog, changed, closest, coverage, execute  # noqa: E402
 
 TESTS = {"lint": "gate", "unit/tidy": "quick", "unit/fs-ops": "quick", "unit/mr-job": "full",
          "unit/sim-lock-faults": "quick", "real/mr-ssh": "full", "real/subdir": "full",
@@ -73,28 +75,58 @@ class Closest(unittest.TestCase):
         self.assertEqual(self.choose(slow=(9, [1, 2]), quick=(1, [1]), other=(0, [])), ["quick", "slow"])
 
     def test_the_budget_goes_to_lines_that_no_other_test_executes(self):
-        chosen = self.choose(first=(25, [1, 2]), same=(25, [1, 2]), rare=(30, [3]), huge=(61, range(99)))
-        self.assertEqual(chosen, ["first", "rare"])
+        chosen = self.choose(a=(25, [1, 2]), b=(25, [1, 2]), c=(25, [1, 2]), rare=(30, [3, 4]), huge=(61, range(99)))
+        self.assertEqual(chosen, ["rare", "a"])
 
-    def test_a_header_has_the_tests_of_its_c_file(self):
-        self.assertEqual(closest.tests_of("a.h", {"a.h": ["inline"], "a.c": ["body"], "b.c": ["other"]}),
-                         {"inline", "body"})
+    def test_a_program_with_many_parts_is_preferred(self):
+        coverings = {"few": closest.Covering(31, {"a.c": {1}}), "many": closest.Covering(40, {"a.c": {1}}, parts=9)}
+        self.assertEqual(closest.choose("a.c", coverings), ["many"])
+
+    def test_only_a_header_without_code_has_the_tests_of_its_c_file(self):
+        table = {"a.h": ["inline"], "a.c": ["body"], "b.c": ["other"]}
+        self.assertEqual([closest.tests_of(path, table) for path in ("a.h", "b.h", "c.h")], [["inline"], ["other"], []])
 
     def test_new_files_and_vanished_files_and_tests_make_the_table_stale(self):
-        table = {"cli/main.c": ["unit/a"]}
+        table = {"cli/main.c": ["unit/a", "unit/a:test_laws"]}
         self.assertEqual(closest.staleness(table, {"cli/main.c"}, {"unit/a", "unit/b"}), [])
-        self.assertEqual(closest.staleness(table | {"gone.c": ["unit/b"]}, {"cli/main.c", "new.c"}, {"unit/a"}),
-                         ["new.c has no row", "gone.c no longer exists", "unit/b no longer exists"])
+        table |= {"gone.c": ["unit/a"], "fs/inode.c": ["unit/b", "unit/a:test_that_vanished"]}
+        self.assertEqual(closest.staleness(table, {"cli/main.c", "new.c"}, {"unit/a"}),
+                         ["new.c has no row", "gone.c no longer exists", "unit/a:test_that_vanished no longer exists",
+                          "unit/b no longer exists"])
+
+    def test_added_rows_leave_the_others_as_they_were_written(self):
+        coverings = {"unit/new": closest.Covering(1, {"old.c": {1}, "new.c": {1}})}
+        with tempfile.NamedTemporaryFile() as file:
+            closest.write({"old.c": ["unit/z:part", "unit/a"]}, file.name)
+            table = closest.with_rows_for({"old.c", "new.c", "unused.c"}, coverings, closest.read(file.name))
+        self.assertEqual(table, {"old.c": ["unit/z:part", "unit/a"], "new.c": ["unit/new"], "unused.c": []})
 
     def test_a_file_without_tests_is_refused(self):
         self.assertRaisesRegex(SystemExit, "use --changed", closest.of_arguments, [TOP + "/meson.build"])
         self.assertRaisesRegex(SystemExit, "is not a file", closest.of_arguments, [TOP + "/kv"])
 
-    def test_changes_start_with_the_closest_tests_and_do_not_repeat_them(self):
-        first = closest.Closest(["fs/ops/op_rename.c"])
+    def test_the_files_take_turns_and_a_part_runs_by_itself(self):
+        table = {"a.c": ["unit/z", "unit/y:test_laws", "unit/y:test_that_vanished"], "b.c": ["unit/x", "unit/z"]}
+        with contextlib.redirect_stderr(io.StringIO()) as notices:
+            tests = closest.Closest(list(table), table).arrange(execute.Test("unit/" + n, [], "", 1) for n in "xyz")
+        self.assertEqual([(test.name, test.env.get("QFS_ONLY")) for test in tests],
+                         [("unit/z", None), ("unit/x", None), ("unit/y:test_laws", "test_laws")])
+        self.assertIn("test_that_vanished no longer exists", notices.getvalue())
+
+    def test_changes_start_with_the_closest_tests_and_repeat_only_programs_that_ran_in_part(self):
+        first = closest.Closest(["fs/inode.c"], {"fs/inode.c": ["unit/fs-ops", "unit/fs-model:test_part"]})
         rest = changed.Changes(first.files, first.names)
-        self.assertEqual((first.concern("unit/fs-ops", "quick"), rest.concern("unit/fs-ops", "quick")), (True, False))
-        self.assertEqual((first.concern("real/subdir", "full"), rest.concern("real/subdir", "full")), (False, True))
+        stages = {name: (first.concern(name, "quick"), rest.concern(name, "quick"))
+                  for name in ("unit/fs-ops", "unit/fs-model", "real/subdir")}
+        self.assertEqual(stages, {"unit/fs-ops": (True, False), "unit/fs-model": (True, True),
+                                  "real/subdir": (False, True)})
+
+    def test_costs_are_those_of_the_reference_machine_whatever_the_load(self):
+        recorded = {"unit/a": (6, 6), "asan/waits": (40, 1), "asan/b": (20, 20)}
+        used = {"unit/a": (90, 2), "unit/a:part": (45, 1), "unit/waits": (99, 0.1), "unit/b": (1, 1)}
+        runs = [SimpleNamespace(test=SimpleNamespace(name=name), seconds=seconds, cpu=cpu)
+                for name, (seconds, cpu) in used.items()]
+        self.assertEqual(coverage.costs(runs, recorded), {"unit/a": 6, "unit/a:part": 3, "unit/waits": 10, "unit/b": 3})
 
 
 class Tiers(unittest.TestCase):

@@ -185,9 +185,11 @@ static void test_laws_with_parity(void **state)
 static void tell_with_seeds(const struct story *stories, unsigned seeds)
 {
     const char *only = getenv("QFS_ONLY");
-    for (const struct story *s = stories; s->name; s++)
-        if (!only || strcmp(only, "test_stories") == 0 || strcmp(only, s->name) == 0)
-            sim_seeds_of(s->name, (uint64_t)(s - stories), seeds, s->tell);
+    for (const struct story *s = stories; s->name; s++) {
+        if (only && strcmp(only, "test_stories") != 0 && strcmp(only, s->name) != 0) continue;
+        print_message("[ STORY    ] %s\n", s->name); /* tests/runner/coverage.py reads this. */
+        sim_seeds_of(s->name, (uint64_t)(s - stories), seeds, s->tell);
+    }
 }
 
 static void tell_stories(const struct story *stories) { tell_with_seeds(stories, STORY_SEEDS); }

@@ -1474,5 +1474,6 @@ int main(void)
         cmocka_unit_test(status_text),
         cmocka_unit_test(restarts),
     };
+    cmocka_set_test_filter(getenv("QFS_ONLY"));
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

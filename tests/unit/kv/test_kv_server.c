@@ -794,5 +794,6 @@ int main(void)
         cmocka_unit_test(deposed_while_ending_a_session),
         cmocka_unit_test(huge_files_go_in_portions),
     };
+    cmocka_set_test_filter(getenv("QFS_ONLY"));
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

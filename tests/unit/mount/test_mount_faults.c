@@ -391,5 +391,6 @@ int main(void)
         test_of(test_former_holder_cannot_write), test_of(test_mount_that_loses_its_volume_ends),
         test_of(test_unmount_while_open), test_of(test_unmount_where_another_is), test_of(test_bad_points), test_of(test_dead_mount_is_repaired),
     };
+    cmocka_set_test_filter(getenv("QFS_ONLY"));
     return cmocka_run_group_tests(tests, setup, teardown_mounts);
 }

@@ -1092,5 +1092,6 @@ int main(void)
         cmocka_unit_test(a_worker_with_much_to_tell),
         cmocka_unit_test(outputs_on_a_slow_disk),
     };
+    cmocka_set_test_filter(getenv("QFS_ONLY"));
     return cmocka_run_group_tests(tests, test_begin, test_end);
 }

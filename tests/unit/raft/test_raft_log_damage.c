@@ -395,5 +395,6 @@ int main(void)
         cmocka_unit_test(test_another_nodes_directory), cmocka_unit_test(test_last_batch),
         cmocka_unit_test(test_replaced_stands_again), cmocka_unit_test(test_replaced_beginning),
     };
+    cmocka_set_test_filter(getenv("QFS_ONLY"));
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

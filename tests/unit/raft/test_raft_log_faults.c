@@ -419,5 +419,6 @@ int main(void)
         cmocka_unit_test(test_fetched_data_leaves_space_for_a_checkpoint),
         cmocka_unit_test(test_log_that_makes_no_spares_keeps_those_it_finds),
     };
+    cmocka_set_test_filter(getenv("QFS_ONLY"));
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
