@@ -103,10 +103,8 @@ Unmount with *umount*(8), or as an ordinary user with *fusermount3 -u*. During a
 	_TIME_ is also how long to wait for the holder to unmount.
 
 *exclusive*
-	Take the volume that contains the mounted directory. Mounting fails after 7 seconds, and names the holder, if another
-	exclusive mount has the volume and responds. A holder that is silent for 10 seconds loses it. Its process then exits
-	with code 1 and is not restarted, and all calls fail with ENOTCONN. So do they after a crash that has lost write-back
-	changes. This excludes *nowait* and *snapshot*. See SERVICES.md.
+	Take the volume that contains the mounted directory; see SERVICES.md. A mount that loses the volume exits with code
+	1, and is not restarted. This excludes *nowait* and *snapshot*.
 
 *nowait*
 	Mount at once, and let operations wait until the cluster answers. This excludes *wait* and *bg*.
@@ -157,8 +155,8 @@ Unmount with *umount*(8), or as an ordinary user with *fusermount3 -u*. During a
 	Bypass the kernel's caches on every kernel. Before Linux 6.6, this disables shared mappings.
 
 *pagecache*
-	Serve read-only descriptors from the kernel's page cache. Small reads are then much faster, but not atomic; see
-	CACHING.md. Files in snapshots need no option. This excludes *strict* and *cache*=0.
+	Serve read-only descriptors from the kernel's page cache. Reads are then not atomic; see CACHING.md. Files in
+	snapshots need no option. This excludes *strict* and *cache*=0.
 
 *writeback*
 	Complete changes locally and send them to the cluster in order. They are durable only after *fsync*(2). See

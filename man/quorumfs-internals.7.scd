@@ -25,9 +25,8 @@ and three log segments (48 MiB by default).
 
 ## Full disks
 
-If another program or a quota of the filesystem has filled a member's disk, the member counts as faulty, and writes
-continue without it. Other programs are blamed if their files exceed their usual size by about 3 % of the member's
-disks.
+If another program or a quota of the filesystem has filled a member's disk, the member counts as faulty. Other
+programs are blamed if their files exceed their usual size by about 3 % of the member's disks.
 
 Any other full member limits the space of the cluster. Each segment needs an inode, so space for which
 a filesystem has no inodes counts as taken.
@@ -104,10 +103,10 @@ In *status --json*, the leader's *defrag\_pending* is 0 when it has finished.
 
 # KEPT PAGES
 
-"Mappings when space runs out" in SEMANTICS.md has the rule for pages that the cluster refuses. A mount also keeps a
-page whose write has timed out on a soft mount, or has failed because the session expired. After a timeout, other
-clients see the older contents, and their changes replace the kept bytes. If the leader no longer knows which bytes
-they wrote, the pages take twice the memory, and a write that repeats a byte's old value is missed.
+"Mappings when space runs out" in SEMANTICS.md has the main rule. A mount also keeps a page whose write has timed out
+on a soft mount, or has failed because the session expired. After a timeout, other clients see the older contents, and
+their changes replace the kept bytes. If the leader no longer knows which bytes they wrote, the pages take twice the
+memory, and a write that repeats a byte's old value is missed.
 
 Other clients can list and rename a file with kept pages, and change its attributes. They see the block count of a
 file without holes, because *tar --sparse* ignores errors in a file that has some. The pages of SQLite's -shm file

@@ -89,11 +89,9 @@ An empty list for *--files-from* converts nothing, and *--delete* still applies.
 *--delete* removes an input's results only if all of these hold:
 
 - Its name no longer exists below any *--input*. A file that is merely excluded keeps its results.
-- The run has the *--input* that the file came from. Several command lines can therefore share an output,
-  and the summary counts the files of the others. Inputs with the same name share their results, which
-  causes a warning.
-- The same filesystem is mounted there. Otherwise a warning names the mount point, until that filesystem
-  returns or its results have been moved out of the output.
+- The run has the *--input* that the file came from. Several command lines can therefore share an output. Inputs with
+  the same name share their results.
+- The same filesystem is mounted there. Otherwise the job warns until it returns or its results have left the output.
 
 An input directory may be renamed, or reached through another mount. A copy of it, or a disk that replaces
 another, counts as the same input if it has most of the files with their sizes and mtimes. The directory that

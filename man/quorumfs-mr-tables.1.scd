@@ -47,8 +47,7 @@ sort. With only *--where* or *--columns*, it copies the selected rows in their o
 *--field-separator* _C_|*blanks*
 	The character between fields. With *blanks*, a built-in mapper other than join divides lines at runs of spaces and
 	TABs, as *awk*(1) does. A missing field is empty, and a header is always the first line. A sort or filter keeps the
-	spacing of its lines, unless it has *--columns* or *--missing*. A single space as _C_ causes a warning if a run of
-	spaces moves a column that the job uses.
+	spacing of its lines, unless it has *--columns* or *--missing*.
 
 *--keep-formulas*
 	Write every cell of CSV output unchanged, even if a spreadsheet would run it.
@@ -118,8 +117,7 @@ LF is quoted as in CSV; *--input-format csv --field-separator '\\t'* reads such 
 and a row with a TAB inside a field is bad.
 
 Keys are compared as bytes, after their quotes are removed. A key with an empty field matches nothing. Spaces around a
-key are part of it, and cause a warning. The counter join:matched\_rows has the number of input rows with a match, and the
-job warns if there is none.
+key are part of it. The counter join:matched\_rows has the number of input rows with a match.
 
 The header, or else the first row, sets the number of columns of a table, and all its files must have the same columns.
 A row that has more fields or lacks its key is bad, and *--skip-bad* applies to both tables. A shorter row gets empty
@@ -144,22 +142,21 @@ Without *--with*, *--app join* runs a program of that name from PATH or a *--fil
 
 ## CSV and headers
 
-CSV is never split inside a quoted field. A job guesses where records start, and scans its input if a task finds a guess
-wrong. It scans at once for several ranges, *mr coordinator*, or a program that gets no backup attempts. The default separator is a comma. Commands receive records with their quotes, while
-sort and identity remove the quotes from the fields that they use. Every byte inside quotes is kept,
-including CR. An unclosed quote, or text after a closing one, fails the job with its file and line. If the
-separator is a space or *blanks*, as in an access log, it only makes that line bad. The mapper identity joins several *--key-fields* with TABs.
+CSV is never split inside a quoted field. The default separator is a comma. Commands receive records with their
+quotes, while sort and identity remove the quotes from the fields that they use. Every byte inside quotes is kept,
+including CR. An unclosed quote, or text after a closing one, fails the job with its file and line. If the separator
+is a space or *blanks*, as in an access log, it only makes that line bad. The mapper identity joins several
+*--key-fields* with TABs.
 
 *--header* applies to CSV and to plain lines. A file whose header differs from the first file's fails a
 job that uses sort or identity or copies the header, and causes a warning otherwise. With the mappers sort
 and identity, *--sort-key* also takes _NAME_[,_NAME_][:_OPTS_]. With *--output-header*, a command's first
 line is dropped if it repeats that header.
 
-If *--columns* has only names, the files may order their columns differently. With names, a row with
-more fields than the header is bad, and one with fewer causes a warning with its file and line.
-A separator after the header's last column is ignored, with a warning, if no row of the file ends without one.
-A header that the job copies or searches causes a warning if it fits none of the first 20 rows. One that starts with # and has one
-field too many, like the #fields of Zeek, is refused.
+If *--columns* has only names, the files may order their columns differently. With names, a row with more fields than
+the header is bad, and one with fewer causes a warning with its file and line. A separator after the header's last
+column is ignored, with a warning, if no row of the file ends without one. A header that the job copies or searches is
+refused if it starts with # and has one field too many, like the #fields of Zeek.
 
 A spreadsheet saves an empty row as several empty fields. With *--header*, it counts as a blank line in a join, in a
 summary, with *--where*, and where the mapper identity feeds a reducer such as count.
@@ -186,8 +183,7 @@ A row must meet every *--where*. A condition names a column of the file, whether
 applies to the input. Quote it for the shell, and put a name that contains an operator in double quotes.
 
 _COLUMN_=_TEXT_, _COLUMN_!=_TEXT_
-	Compare the bytes of the cell, so 5 differs from 5.0. An empty _TEXT_ stands for an empty cell. The job warns if a
-	cell differs only in its letter case, outer spaces or form of a number or date, and if no cell has the _TEXT_ of a !=.
+	Compare the bytes of the cell, so 5 differs from 5.0. An empty _TEXT_ stands for an empty cell.
 
 _COLUMN_<_VALUE_, and likewise <=, > and >=
 	Compare numbers or *Times*. An empty cell fails the condition. Any other text makes the row bad,
@@ -203,8 +199,8 @@ Conditions, periods, *min*, *max* and the sort option t read the same times:
 
 - A date is 2024-05-31, 2024/05/31, 20240531 or 31/May/2024. A time of day such as 8:15 pm or 08:15:00.25 may follow, and
   then a zone such as Z, -03, +02:00 or CEST. The default is UTC. Brackets may enclose it all.
-- A number is 20240531081500, or counts seconds, milliseconds, microseconds or nanoseconds since 1970. Its length gives the
-  unit, from 1973 to 2286. Two numbers are compared as numbers, except by t; conditions, *min* and *max* warn if their units seem to differ.
+- A number is 20240531081500, or counts seconds, milliseconds, microseconds or nanoseconds since 1970. Its length
+  gives the unit, from 1973 to 2286. Two numbers are compared as numbers, except by t.
 
 Where spaces divide the fields, a time continues in the next ones. In other tables, the next column gives a date its time of day
 if the result needs one, or if a key such as 1,2t includes it.
@@ -239,8 +235,7 @@ A job with *--header* that names no column obeys a *sep=* line too. It skips a t
 KiB, with a warning, only if the line below them clearly is a header. For other files with a title, name a column.
 
 A repeated header and a row of totals count like any other row, and keys that differ only in their spelling, such as
-Oslo and OSLO, stay apart. A job that names columns warns of these, but compares only the first 1,000 keys of each
-part.
+Oslo and OSLO, stay apart.
 
 ## Numbers
 
@@ -258,15 +253,13 @@ the job, even with *--skip-bad*:
 - 1.234 is also ambiguous in a file with semicolons, unless its column has a number such as 2.5. If *--field-separator*
   names the semicolon, a job other than a summary reads a decimal point and warns.
 
-The last two rules need every split, so such a job fails only after its tasks have run. A job that reads both marks, in
-any of its columns or files, warns.
+The last two rules need every split, so such a job fails only after its tasks have run.
 
 A currency or percent sign is dropped if every number of the column has it, so 5% is read as 5. Otherwise a cell with a
 sign is not a number. If files differ in the sign of one column, a sort or filter warns, and other jobs fail.
 
 A later job of a chain can also fail on a number such as 1.200, if an earlier job has copied it from a table with
-semicolons or decimal commas. Give *--decimal-mark* to the job that fails. A join, CSV output and the key of a
-summary cause a warning when they copy such a number.
+semicolons or decimal commas. Give *--decimal-mark* to the job that fails.
 
 # OUTPUT
 
@@ -284,9 +277,8 @@ In a chain, only the last job adds apostrophes, and a job after CSV output reads
 
 ## The account of rows
 
-A job on a table reports what became of its rows: in its last line, in \_counters, and in the event done or stage\_done.
-Each cause also gets a note with its first example. An example beyond 4 GiB of a file, or 64 MiB of a compressed or
-converted one, has an offset instead of a line. Retried tasks count once.
+A job on a table reports what became of its rows: in its last line, in \_counters, and in the event done or
+stage\_done. Retried tasks count once.
 
 table\_rows\_read
 	The rows of the input. It is the sum of the next six counters.

@@ -248,8 +248,8 @@ A host that lacks one of the following is named in a warning, and the job fails 
 - an identity that may write, unless the job has its own key. The job tries the host's
   QUORUMFS\_IDENTITY, the coordinator's path and then the mount's identity.
 
-Tasks use the job's umask on every host. Their output gets the job's user and group, or a warning says
-that it could not. The job also warns while a launcher such as *sbatch* has left it without workers.
+Tasks use the job's umask on every host. Their output gets the job's user and group, or a warning says that it could
+not.
 
 Workers may join and leave at any time. One that is given an address instead of a job needs all files at
 the coordinator's paths. One that loses its coordinator waits six times *--worker-timeout* for another.
@@ -276,9 +276,9 @@ lost their coordinator.
 
 ## Differences from a shell pipeline
 
-A job warns, and names the remedy, if its options would give another result than a pipeline. For example, a
-command's output gets a final newline unless the job has *--output-format raw*, a line without a TAB reaches the
-reducer with a TAB after it, and each part is sorted by itself unless the job has *--partition range*.
+A job warns of such differences. For example, a command's output gets a final newline unless the job has
+*--output-format raw*, a line without a TAB reaches the reducer with a TAB after it, and each part is sorted by itself
+unless the job has *--partition range*.
 
 # INPUT
 
@@ -304,8 +304,7 @@ file's name.
 ## Tasks that fit the workers
 
 *--split-size auto* gives each worker about six tasks, or two with a built-in mapper, and more if the input is large.
-With *auto*, the job first logs in to each host that has no number in *--hosts* to count its processors. A resumed job
-keeps its plan. In a chain, each job needs its own options.
+A resumed job keeps its plan. In a chain, each job needs its own options.
 
 A compressed or converted file gets at most two tasks for each worker, or two in all with a built-in mapper. Every worker that
 takes one decompresses the file from its start, so further workers join in only if the mapper is much slower than that.
@@ -313,16 +312,13 @@ takes one decompresses the file from its start, so further workers join in only 
 Without *--split-size*, a job with a built-in mapper divides uncompressed input evenly among the workers, down to 2M
 each. It does not if its parts could change, as with *--reducers 0*, another combiner or several ranges.
 
-With several workers, the largest map tasks start first, preferably on a host that keeps their input. An idle worker takes
-the tasks of other hosts once those finish none for two seconds, and all but their last two rounds after six. If most workers
-are idle, they take those too, and do not wait for hosts that process less than 100 Mbit/s. If half of the
-workers lack tasks for more than three seconds and a tenth of a phase, the job's last line names the cause and the option that helps.
+With several workers, the largest map tasks start first, preferably on a host that keeps their input. Idle workers
+take over the tasks of slow hosts within seconds.
 
 ## Growing files
 
 With *--growing*, the job reads each file of *--input* up to the end of the last record that was complete when the job
 was planned. A line without a line end is incomplete. A compressed file is read whole, at the size that it had then.
-The last line of the job counts the bytes that it left.
 
 The job fails if a file that it still has to read is renamed, replaced or shortened, or if the first or last 64 KiB of the
 planned bytes change. Every host must see the file with the same inode number, as in a mount of the cluster; a copy counts as
@@ -330,8 +326,8 @@ a replacement. *--resume* reads the same bytes, but *mr task* makes a new plan.
 
 ## Selecting files
 
-A file is read if it matches any *--include*, or there is none, and no *--exclude*. The summary counts the
-others by their extensions. Patterns are those of the shell, including {a,b}, and are case-sensitive.
+A file is read if it matches any *--include*, or there is none, and no *--exclude*. Patterns are those of the shell,
+including {a,b}, and are case-sensitive.
 
 A pattern without a slash matches a file's own name, and in *--exclude* also that of any directory below the
 input. One with a slash, such as raw/ or 2024/\*.jpg, matches at any depth, or with a leading slash only at the
@@ -349,17 +345,14 @@ directory, or else by its whole path.
 ## Text
 
 - LF, CRLF and CR all end a line. A missing final newline is added.
-- A byte order mark is removed, and selects UTF-8, UTF-16 or UTF-32. One on a later line is kept, with a
-  warning.
-- *--encoding* converts files without a byte order mark from any encoding in *iconv --list*. A byte
-  sequence that cannot be converted fails the job. Converting a file that is valid UTF-8 and not just ASCII causes a warning.
-- Invalid UTF-8 passes through with a warning that names the file.
+- A byte order mark is removed, and selects UTF-8, UTF-16 or UTF-32. One on a later line is kept.
+- *--encoding* converts files without a byte order mark from any encoding in *iconv --list*. A byte sequence that
+  cannot be converted fails the job.
+- Invalid UTF-8 passes through with a warning.
 - With *--raw-input*, only LF ends a line.
 
-Pairs and fixed-size records are never converted. Whole files are converted only for wc, ii and grep, or
-with *--encoding*. Offsets refer to the file itself, or to the decoded text if it was compressed or in
-another encoding. A message about a record beyond the first 64 MiB of a file may give its offset instead
-of its line.
+Pairs and fixed-size records are never converted. Whole files are converted only for wc, ii and grep, or with
+*--encoding*. Offsets refer to the file itself, or to the decoded text if it was compressed or in another encoding.
 
 ## Compression
 
@@ -377,10 +370,10 @@ only if the file's name ends in one of these:
 ## The search for bad records
 
 *--skip-bad* finds a bad record by running the mapper on parts of its split, which takes about ten runs for each
-record. A mapper may need earlier records to accept later ones, so a sample of the records found is checked again
-from the start of the split. If such a check fails, or with *--stateful*, all are checked, which takes quadratic
-time. A failure that does not repeat skips nothing. A program may remember what it has read, so its output comes
-from a run without the bad records.
+record, so a script should itself leave out frequent ones. A mapper may need earlier records to accept later ones, so
+a sample of the records found is checked again from the start of the split. If such a check fails, or with
+*--stateful*, all are checked, which takes quadratic time. A failure that does not repeat skips nothing, and the
+output comes from a run without the bad records.
 
 A program can fail because its host is broken. A record is therefore skipped once it has failed on two hosts that
 have both produced pairs in this job. Without two such hosts, every host tries the task.
@@ -393,20 +386,16 @@ reason, up to 1 MiB for each task.
 Range boundaries come from running the mapper on a sample. For CSV and files that cannot be split, the
 sample is up to 64 MiB from the starts of the splits.
 
-The options of *--sort-key* are b, d, f, g, h, i, M, n, R, r, t and V. The option t sorts the
-*Times* of *quorumfs-mr-tables*(1). Unlike in sort(1), R shuffles the
-keys the same way in every run. Fields are separated by *--field-separator*. With
-CSV input, a key of several *--key-fields* is divided at TABs. A missing field or an invalid number
-causes a warning.
+The options of *--sort-key* are b, d, f, g, h, i, M, n, R, r, t and V. The option t sorts the *Times* of
+*quorumfs-mr-tables*(1). Unlike in sort(1), R shuffles the keys the same way in every run. Fields are separated by
+*--field-separator*. With CSV input, a key of several *--key-fields* is divided at TABs.
 
 With n or g, a key that names its column reads numbers exactly and with exponents, as a summary does. With these
 options or h, other text follows the numbers and empty cells come last, also with r. A key that is given by its
 position has the order of sort(1), where n reads an empty cell as 0.
 
-Without such options, a key compares text. The exception is a number of JSON Lines, which sorts by value and before all
-other cells, unless a reducer groups by it. If the order of text differs from that of a column's numbers or dates,
-the job warns and names the option for the latter. For a key that is given by its position, it does so only with *--limit*,
-and then also if 2 and 2,2 would give different orders.
+Without such options, a key compares text. The exception is a number of JSON Lines, which sorts by value and before
+all other cells, unless a reducer groups by it.
 
 The application grep takes POSIX extended regular expressions with \\w, \\s, \\b, \\< and \\>, and
 compares Unicode characters in NFC. Its time is linear in the line length, except with back references
@@ -483,7 +472,7 @@ also fails when workers keep dying without finishing a task. A retry prefers ano
 
 # HADOOP STREAMING
 
-Each entry names options or properties of Hadoop, and then their equivalents.
+These are Hadoop's options and properties, with their equivalents.
 
 \-mapper map.py, -combiner, -reducer
 	*--map ./map.py*, *--combine*, *--reduce*
@@ -532,8 +521,8 @@ mapreduce.task.timeout (milliseconds), mapreduce.map.maxattempts
 
 # LAB MODE
 
-*quorumfs mr lab --help* lists the commands and files. *clean* deletes the job's files and also its inputs. The
-intermediate files are streams of JSON objects with *Key* and *Value*.
+*clean* deletes the job's files and also its inputs. The intermediate files are streams of JSON objects with *Key*
+and *Value*.
 
 # ENVIRONMENT
 
@@ -590,8 +579,7 @@ now/heaviest
 	The ten keys with the most values, which explain a slow reducer.
 
 stderr/PHASE-TASK-ATTEMPT
-	The last 64 KiB of an attempt's stderr. A job that succeeds shows the end of up to three of these,
-	the rarest messages first. An update then keeps at most 20.
+	The last 64 KiB of an attempt's stderr. A successful update keeps at most 20.
 
 Shared objects, each *--file* and the files that commands name are compared between hosts, and by *--resume*. A
 name may begin with ~ or an environment variable, or follow cd DIR or Python's -m. Imported modules, names that

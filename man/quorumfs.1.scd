@@ -89,9 +89,8 @@ the installed systemd services. It never overwrites a cluster. Repeat it after a
 	If the new list does not work, the earlier one returns.
 
 *--zone* _NAME_
-	The room, rack or hypervisor whose members fail together, so that health can warn if its loss would stop the cluster
-	or lose data. The default, and the meaning of an empty name, is this machine. A name has at most 64 bytes, and is not
-	a number.
+	The room, rack or hypervisor whose members fail together; see COPIES.md. The default, and the meaning of an empty
+	name, is this machine. A name has at most 64 bytes, and is not a number.
 
 *--writeback*
 	Mount in write-back mode; see *mount.quorumfs*(8). The printed *join* commands then have this option too.
@@ -186,9 +185,8 @@ It changes nothing if the cluster would lose its majority, or if the data cannot
 	Without an argument, print the address, and fail if the machine has lost it.
 
 *--peer* _HOST_[:_PORT_]
-	The new address of another member. It is needed if no address that this machine knows is still
-	valid, also on a machine that only mounts. It may also be the new address of a standby's other cluster, which does
-	not restart the node; see STANDBY.md.
+	The new address of another member. It is needed if no known address is still valid. It may also be the new address of
+	a standby's other cluster, which does not restart the node; see STANDBY.md.
 
 ## service
 
@@ -368,8 +366,7 @@ or *incomplete* if no member has the rest.
 
 ## disk
 
-The changes apply to the running node of a machine that *init* or *join* has set up. They print the space before
-and after, and report their progress on standard error.
+The changes apply to the running node of a machine that *init* or *join* has set up.
 
 *disk list* [*--timeout* _TIME_]
 	Show the disks of all members, with their read, write and checksum errors, and the size and hit rate of the SSD
@@ -515,8 +512,8 @@ start on. On the machine itself, *ok-to-stop* accepts the new name at once.
 	Only preview *remove* or *replace*, as for *leave*.
 
 *--timeout* _TIME_
-	How long to wait, also for a leader. A change that has started continues. By default, the command shows the progress of a
-	new member or of a move, and waits until there has been none for 60s.
+	How long to wait, also for a leader. A change that has started continues. By default, the command waits until there
+	has been no progress for 60s.
 
 Before a running member is removed, the others read and repair their copies of its data. If every member keeps all
 data, that is a scrub at full speed, which *--force* omits and a repeated command starts again. The command must
@@ -606,9 +603,8 @@ Limits users and groups; see VOLUMES.md.
 
 *quota* [_PATH_] [*--json*]
 	Show the caller's use and limits, those of the caller's groups that have any, and the volume of _PATH_. This asks the
-	mount, and needs no identity. The default is the current directory, the home directory or the only mount. The group of a
-	setgid directory is shown too if it is nearly full. A path in _.snapshots_ shows neither that group nor a volume. A
-	volume is named only if the caller has given its path, or may list the directories above it.
+	mount, and needs no identity. The default is the current directory, the home directory or the only mount. A volume is
+	named only if the caller has given its path, or may list the directories above it.
 
 *quota set* _USER_|*--group* _GROUP_|*--default* [*--size* _SIZE_] [*--files* _N_] [*--retained* _SIZE_]
 	Change the given limits, which needs the role admin. 0 means no limit. Users other than root take the limits
@@ -827,8 +823,7 @@ A backup continues through a leader change, unless the new leader has loaded a n
 after a restart. A failed backup releases its space at once. If the process is killed, stopped or
 disconnected, the nodes release it after 60 s.
 
-*backup* warns before it replaces a file that is not an archive, and asks first on a terminal. It also
-warns if it writes into the cluster itself.
+*backup* warns before it replaces a file that is not an archive, and asks first on a terminal.
 
 If the destination filesystem lacks O\_TMPFILE, a killed backup leaves a file .quorumfs-\*.partial,
 which you can delete.
@@ -954,9 +949,8 @@ One wrong clock cannot replace good certificates. An automatic renewal must be d
 majority of the voters, and the signing node's clock must be within five minutes of theirs. If all clocks are
 wrong, the result still works afterwards, because it is also valid for one lifetime before its issue.
 
-A node reissues identities that have expired or are dated in the future when it starts or its clock is
-corrected. They are then valid for at least 730 days, and a revocation still applies to them. A node or
-mount whose clock is earlier than the CA warns, and connects once the clock is right.
+A node reissues identities that have expired or are dated in the future when it starts or its clock is corrected. They
+are then valid for at least 730 days, and a revocation still applies to them.
 
 Revoking a machine ends the identities that it got when it joined, and all that were issued to its name
 or written to its *tls* directory as *node.pem*, *admin.pem* or *mount.pem*.
@@ -1004,7 +998,7 @@ deleted\_open\_bytes, deleted\_open, freeing\_bytes, used\_bytes
 	until its session expires.
 
 snapshot\_bytes, backup\_bytes
-	Only for the root: data that only snapshots or running backups keep. It reduces the size that df(1) shows.
+	Only for the root: data that only snapshots or running backups keep.
 
 retained
 	Only for the root: the *bytes* that snapshots keep for each volume, user and group, with its *kind*, *name* and *id*.
@@ -1014,8 +1008,8 @@ The leader runs at most 16 such scans at once, including those of *snapshot dele
 ## top
 
 *top*
-	Show what each mount and client asks of the cluster, busiest first. For the order, 64 KiB count as one operation.
-	Commands with the same host, name and identity share a row, which stays for a minute after they have ended.
+	Show what each mount and client asks of the cluster, busiest first. Commands with the same host, name and identity
+	share a row.
 
 *top* _MOUNTPOINT_
 	Show up to 50 of the busiest processes and files of a mount. An operation on a name counts for its directory. The
@@ -1227,7 +1221,7 @@ See *quorumfs-mr*(1), *quorumfs-mr-tables*(1) and *quorumfs-mr-each*(1).
 ## sim
 
 *sim* [*--seed* _N_] [*--runs* _K_] [*--faults* _LIST_] [*--mounts*] [*--figures*] [*--trace*[=_LEVEL_]]
-	Run clusters in a deterministic simulator with injected faults. *quorumfs sim --help* describes the options.
+	Run clusters in a deterministic simulator with injected faults. See *--help*.
 
 *sim --lab raft*|*kv*|*all*|*more* [*--test* _TITLE_]
 	Run fixed scenarios instead of random ones.
