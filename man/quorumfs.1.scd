@@ -950,7 +950,8 @@ majority of the voters, and the signing node's clock must be within five minutes
 wrong, the result still works afterwards, because it is also valid for one lifetime before its issue.
 
 A node reissues identities that have expired or are dated in the future when it starts or its clock is corrected. They
-are then valid for at least 730 days, and a revocation still applies to them.
+are then valid for at least 730 days, and a revocation still applies to them. A node or mount whose clock is
+earlier than the CA connects once the clock is right.
 
 Revoking a machine ends the identities that it got when it joined, and all that were issued to its name
 or written to its *tls* directory as *node.pem*, *admin.pem* or *mount.pem*.
