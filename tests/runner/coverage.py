@@ -136,7 +136,10 @@ def command(args):
         coverings = measure(args.names, args.jobs, base, results)
     kept = closest.read() if args.coverage == "add" else {}
     existing = {test.name for test in all_tests(instrumented_build(), "long", "")}
-    closest.write(closest.with_rows_for(closest.source_files(), coverings, closest.without_obsolete(kept, existing)))
+    table = closest.with_rows_for(closest.source_files(), coverings, closest.without_obsolete(kept, existing))
+    closest.write(table)
+    for path in sorted(path for path in table if path not in kept and not table[path]):
+        print(f"none of these tests executes {path}")
     print("\nwrote tests/runner/closest.txt" + (", without the tests that failed" if results.failed else ""))
     results.print_verdict()
     return 1 if results.failed else 0
