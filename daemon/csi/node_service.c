@@ -98,7 +98,16 @@ static enum grpc_status read_names(const struct csi_service *s, ProtobufCBinaryD
     return GRPC_OK;
 }
 
-/* Every mount has nosuid and nodev. */
+/* Every mount has nosuid and nodev, and none updates atime. */
+static bool needs_no_action(ProtobufCBinaryData flag)
+{
+    static const char *const flags[] = {"nosuid",   "nodev", "noatime",  "nodiratime",
+                                        "relatime", "rw",    "defaults", "_netdev"};
+    for (size_t i = 0; i < sizeof flags / sizeof *flags; i++)
+        if (has_text(flag, flags[i])) return true;
+    return false;
+}
+
 static enum grpc_status read_filesystem(const Csi__Filesystem *filesystem, struct csi_request *out, struct buf *why)
 {
     if (!filesystem)
@@ -111,8 +120,8 @@ static enum grpc_status read_filesystem(const Csi__Filesystem *filesystem, struc
             out->flags |= MS_RDONLY;
         else if (has_text(flag, "noexec"))
             out->flags |= MS_NOEXEC;
-        else if (!has_text(flag, "nosuid") && !has_text(flag, "nodev"))
-            return grpc_fail(why, GRPC_INVALID_ARGUMENT, "mountOptions may have ro, noexec, nosuid and nodev, not '%s'",
+        else if (!needs_no_action(flag))
+            return grpc_fail(why, GRPC_INVALID_ARGUMENT, "mountOptions may have ro and noexec, not '%s'",
                              text_show(bytes_of(flag)).text);
     }
     return GRPC_OK;
@@ -139,7 +148,8 @@ static enum grpc_status publish(const struct csi_service *s, const void *message
         if (has_text(m->secrets[i]->key, CSI_IDENTITY_KEY)) request.identity = bytes_of(m->secrets[i]->value);
     if (request.identity.n) return s->publish(s->arg, &request, why);
     return grpc_fail(why, GRPC_INVALID_ARGUMENT,
-                     "the PersistentVolume needs a nodePublishSecretRef with the key " CSI_IDENTITY_KEY);
+                     "the PersistentVolume needs a nodePublishSecretRef; give it an unused name in the chart's "
+                     "namespace, where the Secret is then created");
 }
 
 static enum grpc_status unpublish(const struct csi_service *s, const void *message, struct buf *why)

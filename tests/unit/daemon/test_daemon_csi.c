@@ -173,8 +173,16 @@ static void test_options(void **state)
     p.flag = "noexec";
     assert_int_equal(publish(p), GRPC_OK);
     assert_int_equal(seen.flags, MS_RDONLY | MS_NOEXEC);
+    const char *const harmless[] = {"noatime", "nodiratime", "relatime", "defaults", "rw", "_netdev", "nodev"};
+    for (size_t i = 0; i < sizeof harmless / sizeof *harmless; i++) {
+        p.flag = harmless[i];
+        assert_int_equal(publish(p), GRPC_OK);
+        assert_int_equal(seen.flags, MS_RDONLY);
+    }
     p.secret = "other";
     expect_refusal(p, "nodePublishSecretRef");
+    p.flag = "noatime nodev";
+    expect_refusal(p, "not 'noatime nodev'");
     p.flag = "writeback";
     expect_refusal(p, "not 'writeback'");
     p.is_block = true;
