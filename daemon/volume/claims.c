@@ -348,6 +348,24 @@ json_t *claims_new_survey(const json_t *volumes)
     return json_pack("{so}", "Volumes", stable);
 }
 
+void claims_narrow_survey(json_t *request, const json_t *objects)
+{
+    json_t *volumes = object_get(request, "Volumes"), *volume;
+    const char *name;
+    void *next;
+    for (size_t i = 0; i < json_array_size(objects); i++) {
+        const json_t *claim = json_array_get(objects, i);
+        if (!object_has(claim, "kind", "PersistentVolumeClaim") || !object_has(claim, "spec volumeName", "")) continue;
+        char *label = str_printf(DRIVER_BOUND "%s/%s", object_text(claim, "metadata namespace"),
+                                 object_text(claim, "metadata name"));
+        json_object_foreach_safe(volumes, next, name, volume)
+        {
+            if (object_has(volume, "Label", label)) json_object_del(volumes, name);
+        }
+        free(label);
+    }
+}
+
 void claims_plan(const struct claims_state *state, void (*take)(void *arg, const struct claims_step *step), void *arg)
 {
     check(json_is_array(state->objects) && (state->volumes || state->outage));

@@ -58,5 +58,7 @@ struct claims_step {
 void claims_plan(const struct claims_state *state, void (*take)(void *arg, const struct claims_step *step), void *arg);
 /* Returns a request for DRIVER_SURVEY with those of the volumes whose labels are not expected to change. */
 json_t *claims_new_survey(const json_t *volumes);
+/* Removes from that request the volumes that had the name of a waiting claim, since an import may have marked them. */
+void claims_narrow_survey(json_t *request, const json_t *objects);
 
 #endif

@@ -204,6 +204,7 @@ static void serve(struct provisioner *p, const json_t *objects)
     const struct driver *driver = &p->config->driver;
     uint64_t keep_ms = p->config->keep_deleted_ms;
     json_t *earlier = p->survey;
+    claims_narrow_survey(p->next_survey, objects);
     p->survey = attempt_call(driver, DRIVER_SURVEY, p->next_survey, driver->timeout_ms).reply;
     const struct claims_state state = {.earlier_volumes = object_get(earlier, "Volumes"),
                                        .objects = objects,

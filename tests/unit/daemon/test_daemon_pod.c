@@ -272,6 +272,19 @@ static void test_a_claim_of_the_driver(void **state)
     assert_non_null(strstr(object_text(json_array_get(plan("own", "bound"), 0), "argument"), "another"));
 }
 
+static void test_a_waiting_claim_has_its_former_volume_read_again(void **state)
+{
+    json_t *request = add("{'Volumes': {'pvc-1': {'Label': 'bound a/new'}, 'pvc-2': {'Label': 'bound a/old'}, "
+                          "'pvc-3': {'Label': 'bound b/new'}}}");
+    add("{'kind': 'PersistentVolumeClaim', 'metadata': {'namespace': 'a', 'name': 'new'}}");
+    add("{'kind': 'PersistentVolumeClaim', 'metadata': {'namespace': 'a', 'name': 'old'}, "
+        "'spec': {'volumeName': 'pvc-2'}}");
+    claims_narrow_survey(NULL, objects);
+    claims_narrow_survey(request, objects);
+    assert_null(object_get(request, "Volumes pvc-1"));
+    assert_int_equal(json_object_size(object_get(request, "Volumes")), 2);
+}
+
 static int reset(void **state)
 {
     json_array_clear(objects);
@@ -290,6 +303,7 @@ int main(void)
         cmocka_unit_test_teardown(test_an_upgrade_replaces_one_pod_at_a_time, reset),
         cmocka_unit_test_teardown(test_only_a_cluster_that_must_pause_can_be_allowed_to, reset),
         cmocka_unit_test_teardown(test_a_claim_of_the_driver, reset),
+        cmocka_unit_test_teardown(test_a_waiting_claim_has_its_former_volume_read_again, reset),
     };
     objects = json_array();
     const int failed = cmocka_run_group_tests(tests, NULL, NULL);
