@@ -135,11 +135,24 @@ static int detach(const char *target)
     return rmdir(target) == 0 || errno == ENOENT ? 0 : -errno;
 }
 
+/* The kubelet binds each subPath separately. It starts no container while such a bind is dead, but repeats a missing
+ * one. */
+static void detach_subpaths(dev_t dead)
+{
+    struct mounts table = mounts_read(0);
+    for (const struct mounts_row *row = table.v; row < table.v + table.n; row++)
+        if (row->device == dead && strstr(row->point, "/volume-subpaths/"))
+            umount2(row->point, MNT_DETACH | UMOUNT_NOFOLLOW);
+    mounts_free(&table);
+}
+
 /* A change of flags does not propagate to the host, so the pod gets a copy of a bind mount that already has them. */
 static int bind_to(const struct attachment *a, const struct csi_request *request)
 {
     const unsigned long flags = MS_BIND | MS_REMOUNT | MS_NOSUID | MS_NODEV | request->flags;
-    if (mount_device(request->target) == mount_device(a->point)) return 0;
+    const dev_t former = mount_device(request->target);
+    if (former == mount_device(a->point)) return 0;
+    if (former) detach_subpaths(former);
     int err = detach(request->target);
     if (!err) err = detach(a->staging);
     if (err) return err;

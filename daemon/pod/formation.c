@@ -136,11 +136,30 @@ static char *label_founders(const struct pod_config *config, const json_t *secre
                        NULL);
 }
 
+/* A PersistentVolume names the namespace of its Secret for good, and the controller can write only to its own. */
+static char *check_namespace(const struct pod_config *config)
+{
+    json_t *volumes = json_array();
+    char *problem = child_list(KUBECTL_WORDS("get", "pv", "-o", "json"), volumes);
+    for (size_t i = 0; !problem && i < json_array_size(volumes); i++) {
+        const json_t *volume = json_array_get(volumes, i);
+        const char *namespace = object_text(volume, "spec csi nodePublishSecretRef namespace");
+        if (object_has(volume, "metadata annotations pv.kubernetes.io/provisioned-by", CSI_DRIVER) &&
+            strcmp(namespace, config->namespace) != 0)
+            problem = str_printf("the PersistentVolume %s is from an installation in another namespace, and could not "
+                                 "be mounted; uninstall the chart, and install it with --namespace %s",
+                                 object_text(volume, "metadata name"), namespace);
+    }
+    json_decref(volumes);
+    return problem;
+}
+
 int pod_setup(const struct pod_config *config)
 {
     json_t *nodes = json_array(), *secret = NULL;
     char *problem = child_list(KUBECTL_WORDS("get", "nodes", "-o", "json"), nodes);
     const bool has_members = members_count(nodes) > 0;
+    if (!problem) problem = check_namespace(config);
     if (!problem) problem = read_secret(config, &secret);
     if (!problem && !secret && !has_members) problem = found_cluster(config, nodes, &secret);
     if (!problem && (!has_members || object_get(secret, "metadata annotations " UNLABELED)))

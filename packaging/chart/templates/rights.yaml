@@ -5,6 +5,7 @@ agent:
 setup:
   ClusterRole:
     - {apiGroups: [""], resources: [nodes], verbs: [get, list, patch]}
+    - {apiGroups: [""], resources: [persistentvolumes], verbs: [list]}
   Role:
     - {apiGroups: [""], resources: [secrets], verbs: [create]}
     - {apiGroups: [""], resources: [secrets], resourceNames: [quorumfs-ca], verbs: [get, patch]}

@@ -9,7 +9,7 @@
 . "$TOP/tests/real/lib/admin.sh"
 # shellcheck source=tests/real/lib/sandbox.sh
 . "$TOP/tests/real/lib/sandbox.sh"
-needs curl jq
+needs curl jq faketime
 sandbox
 mount --make-rshared /
 mkdir -p "$D/log" bin groups agent /run/kubelet/{plugins_registry,pods/{a,b,c}}
@@ -29,6 +29,7 @@ case "$1 $2" in
 "get nodes") jq -n --arg id "$(cat label)" '{items: [{kind: "Node", metadata: {name: "n1", labels: {"kubernetes.io/os": "linux",
     "quorumfs/member": $id}}, status: {conditions: [{type: "Ready", status: "True"}],
     addresses: [{type: "InternalIP", address: "127.0.0.1"}]}}]}' ;;
+"get pv") cat volumes 2>/dev/null || echo '{"items": []}' ;;
 "get secret") cat secret 2>/dev/null || true ;;
 "get nodes,pv") echo >>passes; jq '{items: .[:2]}' lost ;;
 "get pods") jq '{items: .[2:]}' lost ;;
@@ -59,6 +60,14 @@ expect 1 'missing until a member with a copy starts' prepare emptied
 prepare
 [ "$(jq -S .data secret)" = "$(jq -S <<<"$ca")" ]
 
+say "the volumes of an earlier installation need its namespace"
+cat >volumes <<'J'
+{"items": [{"kind": "PersistentVolume", "metadata": {"annotations": {"pv.kubernetes.io/provisioned-by": "quorumfs"}},
+ "spec": {"csi": {"driver": "quorumfs", "volumeHandle": "db", "nodePublishSecretRef": {"namespace": "own", "name": "db"}}}}]}
+J
+expect 1 'install it with --namespace own' q pod setup --namespace other
+q pod setup --namespace own
+
 say "a disk of another cluster is not touched"
 rm secret
 : >label
@@ -85,6 +94,16 @@ wait $!
 "$QFS" node --config /run/quorumfs/node.conf 2>>"$D/log/member" &
 until_ok 30 q pod ready
 expect 0 /kubernetes/db q volume list -C $C
+
+say "a member renews its pod's identities without a restart"
+for role in node admin; do
+    faketime -f -17h "$QFS" cert issue --ca /run/quorumfs/tls --name n1 --role $role --days 1 --out $role.pem
+    cp $role.pem /run/quorumfs/aged
+    mv /run/quorumfs/aged /run/quorumfs/tls/$role.pem
+done
+kill -HUP $! # Otherwise it looks once a minute.
+for role in node admin; do until_ok 60 grep "renewed /run/quorumfs/tls/$role.pem" "$D/log/member"; done
+until_ok 30 q pod ready
 
 # start_agent PROGRAM gives it a control group and namespaces of its own, as a container has.
 start_agent() {
@@ -144,10 +163,16 @@ until_ok 10 grep '^db: ' "$D/log/agent"
 say "a dead mount is replaced when the kubelet asks for its use, but not for running programs"
 ok PublishVolume c $READERS db.pem
 exec 5<$A
+subpath=/run/kubelet/pods/a/volume-subpaths/db/container/0
+mkdir -p ${subpath%/*}
+touch $subpath
+mount --bind $A/file $subpath
 kill_for_good "$(mount_pid)"
 kill_for_good "$(head -1 agent/run/db.shared.pid)"
 until_ok 10 sh -c "! cat $A/file && ! cat /run/kubelet/pods/c/mount/file"
 for pod in a b c; do ok GetVolumeStats $pod; done
+stat $subpath >/dev/null # The kubelet binds a subPath again only if this works.
+refute findmnt $subpath
 echo four >>$A/file
 for pod in b c; do grep -q four /run/kubelet/pods/$pod/mount/file; done
 expect 0 db.exclusive holder
