@@ -21,6 +21,7 @@ jobs:
         run: |
           sed -i 's/^Types: deb$/& deb-src/' /etc/apt/sources.list.d/debian.sources
           apt-get update
+          apt-get upgrade -y # The image gets this system's libraries, and Debian keeps the source of current versions only.
           apt-get install -y --no-install-recommends ca-certificates git
       - uses: actions/checkout@v6
         with:
@@ -38,6 +39,7 @@ jobs:
           scripts/package
           scripts/package --portable
           scripts/package --portable --arch arm64
+          scripts/package --image
       - name: Test the archive
         run: |
           scripts/setup --portable
@@ -51,7 +53,7 @@ jobs:
           git -c safe.directory="$PWD" archive --prefix=quorumfs/ -o dist/source/quorumfs.tar.gz HEAD
           cd dist/source
           for archive in ../*.tar.gz; do tar -xOf "$archive" --wildcards '*/SOURCES'; done |
-            grep -E '^(fuse3|gmp)=' | sort -u | xargs apt-get source --download-only
+            grep -E '^(fuse3|gmp)=' | sort -u - ../*-image.tar.sources | xargs apt-get source --download-only
       - uses: actions/upload-artifact@v7
         with:
           name: quorumfs
@@ -59,6 +61,8 @@ jobs:
           path: |
             dist/*.deb
             dist/*.tar.gz*
+            dist/*-image.tar
+            dist/*.tgz
             dist/source
 
   # Only this job may write, and it runs no code of the repository.

@@ -20,6 +20,7 @@ for copy in "" 2; do
     umask 077
 done
 cmp image.tar image2.tar
+grep -q '^fuse3=[0-9]' image.tar.sources
 cmp chart.tgz chart2.tgz
 cmp default.yaml default2.yaml
 refute grep -rE '\b(lookup|rand[A-Z]\w*|uuidv4|now|gen[A-Z]\w*)\b' "$TOP/packaging/chart/templates"
