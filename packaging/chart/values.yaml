@@ -10,7 +10,7 @@ dataDisks: []
 copies: null
 # true or false. With null, `quorumfs compression` keeps its setting.
 compression: null
-# How long the files of a deleted claim stay, such as 30d. With null, they stay until you delete them.
+# How long the files of a deleted claim stay, such as 30d. With null, they stay and take space.
 keepDeleted: null
 # With one or two members, or with one copy, applications pause while a member restarts. The members of such a cluster keep
 # their old image and values after `helm upgrade`, unless this is true.
@@ -26,6 +26,7 @@ resources:
 storageClass:
   name: quorumfs
   default: false
+  # Kubernetes cannot change a class. To change this, first delete both classes; existing claims are not affected.
   reclaimPolicy: Delete
 
 # The port of the status page and the metrics on each member's Node. It needs no login. With 0, it is off.

@@ -30,5 +30,5 @@ mkdir built
 "$TOP/tests/kubernetes/build" "$QFS" built
 try "n1 n2 n3" rights grow operate prometheus upgrade upgrade_waits delete_pods kill_containers kill_mounts kill_guards drain \
     crash cut_off stop_kubelet reboot shutdown lose_disk reinstall twenty_volumes members data_disks
-try n1 upgrade_pauses add_member remove_member reboot
+try n1 upgrade_pauses claims add_member remove_member reboot
 try "n1 n2" upgrade_pauses
