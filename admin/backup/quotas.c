@@ -61,6 +61,18 @@ static void add_setting(struct backup__member *member, uint64_t id, const struct
     buf_free(&value);
 }
 
+static bool is_exclusion(struct slice name) { return slice_eq(name, slice_str(KV_SNAPSHOT_EXCLUDED_XATTR)); }
+
+/* An earlier release would take the scan's mark of an omitted volume for --no-snapshots. */
+static void describe_schedule(struct backup_job *job, struct backup__member *member)
+{
+    if (backup__quotas_unscheduled(job, member->attr.ino, 0))
+        backup__member_add_xattr(member, slice_str(UNSCHEDULED_XATTR), slice_str("1"));
+    if (!backup__member_is_unscheduled(member)) return;
+    backup__member_remove_xattrs(member, is_exclusion);
+    backup__member_add_xattr(member, slice_str(OMITTED_XATTR), slice_str("1"));
+}
+
 void backup__quotas_describe(struct backup_job *job, struct backup__member *member)
 {
     const struct kv_op get = {.code = KV_QUOTA_GET, .ino = member->attr.ino, .flags = KV_QUOTA_SETTINGS};
@@ -71,14 +83,10 @@ void backup__quotas_describe(struct backup_job *job, struct backup__member *memb
     if ((!is_root && !is_volume) || backup__level(job) < LEVEL_0_7) return;
     int err = is_root ? kv_quota_list(ask, job, KV_QUOTA_SETTINGS, &entries) : ask(job, &get, &entries);
     if (err && err != -ENOENT) backup_fail(job, err, "cannot read the quotas: %s", err_text(err));
-    struct fs_limits of_volume = {0};
-    for (struct reader in = reader_of(buf_slice(&entries)); kv_quota_next(&in, &entry);) {
-        if (!is_root) of_volume = entry.account.limit;
-        if (is_root && entry.account.id >= FS_DEFAULT_ACCOUNT)
-            add_setting(member, entry.account.id, &entry.account.limit);
-    }
-    if (!is_root && backup__quotas_unscheduled(job, member->attr.ino, 0)) of_volume.given |= KV_UNSCHEDULED;
-    if (of_volume.given) add_setting(member, 0, &of_volume);
+    for (struct reader in = reader_of(buf_slice(&entries)); kv_quota_next(&in, &entry);)
+        if (!is_root || entry.account.id >= FS_DEFAULT_ACCOUNT)
+            add_setting(member, is_root ? entry.account.id : 0, &entry.account.limit);
+    if (!is_root) describe_schedule(job, member);
     buf_free(&entries);
 }
 
@@ -95,7 +103,7 @@ static bool parse_setting(struct reader name, struct reader value, struct fs_acc
 {
     get_bytes(&name, strlen(QUOTA_XATTR_PREFIX));
     out->id = take_number(&name, fs_group(UINT32_MAX));
-    out->limit.given = (uint32_t)take_number(&value, FS_LIMITS_OF_OWNERS | FS_LIMITS_OF_VOLUMES | KV_UNSCHEDULED);
+    out->limit.given = (uint32_t)take_number(&value, FS_LIMITS_OF_OWNERS | FS_LIMITS_OF_VOLUMES);
     out->limit.bytes = take_number(&value, FS_SIZE_MAX);
     out->limit.files = take_number(&value, FS_SIZE_MAX);
     out->limit.retained = take_number(&value, FS_SIZE_MAX);
@@ -119,7 +127,9 @@ struct fs_limits backup__quotas_of_volume(const struct backup__member *member)
     struct slice value;
     bool found = backup__member_get_xattr(member, name, &value) &&
                  parse_setting(reader_of(slice_str(name)), reader_of(value), &account);
-    return found ? account.limit : (struct fs_limits){0};
+    struct fs_limits settings = found ? account.limit : (struct fs_limits){0};
+    if (backup__member_has_xattr(member, UNSCHEDULED_XATTR)) settings.given |= KV_UNSCHEDULED;
+    return settings;
 }
 
 /* ---- users and groups ---- */

@@ -356,7 +356,7 @@ int backup_restore(struct backup_job *job, const struct backup_input *inputs, si
             extract(&r, is_stream, was_empty);
         backup__reader_close(&r.reader);
     }
-    backup__volumes_set_limits(&r.volumes);
+    backup__volumes_finish(&r.volumes);
     backup__pipeline_finish(&r.pipeline);
     backup__quotas_restore(job, buf_slice(&r.quotas), target.n == 0);
     buf_free(&r.quotas);

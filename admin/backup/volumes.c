@@ -11,6 +11,7 @@ struct volume {
     struct fs_amount limit;
     struct fs_limits settings; /* those of FS_LIMITS_OF_VOLUMES, and KV_UNSCHEDULED */
     bool no_snapshots;
+    char omitted[256]; /* the start of its path for a warning, if the latest archive lacks its files; else empty */
 };
 
 static struct slice key_of(uint64_t *hash, struct slice path)
@@ -148,6 +149,8 @@ void backup__volumes_restore(struct backup__volumes *volumes, const struct backu
         backup__warn(volumes->job, PATH_FORMAT " is restored as a volume without limits, because the backup lacks them",
                      backup__text(&path));
     if (volume.id) take_settings(volumes->job, &volume, backup__quotas_of_volume(member), backup__text(&path));
+    const bool is_omitted = backup__member_has_xattr(member, OMITTED_XATTR) || backup__member_is_unscheduled(member);
+    snprintf(volume.omitted, sizeof volume.omitted, "%s", is_omitted ? backup__text(&path) : "");
     omap_put(volumes->found, key, slice_of(&volume, sizeof volume));
     buf_free(&path);
 }
@@ -157,7 +160,9 @@ void backup__volumes_revive(struct backup_job *job, const struct backup__member 
     struct fs_volume existing;
     const struct fs_volume options = {.no_snapshots = has_no_snapshots(member), .predecessor = member->attr.ino};
     if (is_volume(job, ino, &existing) || !create(job, path, ino, (struct fs_amount){0}, options)) return;
-    backup__warn(job, PATH_FORMAT " is a volume again, but without limits; see `quorumfs volume set`",
+    backup__warn(job,
+                 PATH_FORMAT " is a volume again, but without limits; `quorumfs volume set` restores those, and "
+                             "options such as --no-scheduled-snapshots",
                  backup__text(path));
     if (backup__member_is_unscheduled(member))
         take_settings(job, &(struct volume){.id = ino}, (struct fs_limits){.given = KV_UNSCHEDULED},
@@ -191,7 +196,7 @@ bool backup__volumes_forget(struct backup__volumes *volumes, struct slice path)
     return volume.id != 0;
 }
 
-void backup__volumes_set_limits(struct backup__volumes *volumes)
+void backup__volumes_finish(struct backup__volumes *volumes)
 {
     struct omap_iter it;
     for (omap_seek(&it, volumes->found, slice_of("", 1)); it.valid && !volumes->job->err; omap_next(&it)) {
@@ -207,5 +212,11 @@ void backup__volumes_set_limits(struct backup__volumes *volumes)
         int err = volume.id ? backup__call(volumes->job, &op, &reply) : 0;
         if (!err && volume.settings.given) err = backup__call(volumes->job, &settings, &reply);
         if (err) backup_fail(volumes->job, err, "cannot set the limits of the restored volumes: %s", err_text(err));
+        if (volume.omitted[0])
+            backup__warn(
+                volumes->job,
+                "the volume " PATH_FORMAT
+                " is empty, because the backup was made from a scheduled snapshot; restore it from one that was not",
+                volume.omitted);
     }
 }

@@ -25,6 +25,7 @@ bool backup__volumes_exclude(struct backup_job *job, struct slice path);
 bool backup__volumes_outdated(const struct backup__volumes *volumes, const struct backup__member *member);
 /* Forgets a directory that is no longer a volume. Returns whether the restore had made it one. */
 bool backup__volumes_forget(struct backup__volumes *volumes, struct slice path);
-void backup__volumes_set_limits(struct backup__volumes *volumes);
+/* Sets the limits, and warns of the volumes that the last archive omits. */
+void backup__volumes_finish(struct backup__volumes *volumes);
 
 #endif

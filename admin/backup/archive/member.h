@@ -15,6 +15,10 @@
 #define UNDO_XATTR_PREFIX "trusted.quorumfs.undo."
 /* See quotas.h. The name continues with the id of an account, or with 0 for the member's volume. */
 #define QUOTA_XATTR_PREFIX "trusted.quorumfs.quota."
+/* These mark a volume that has no scheduled snapshots, and one whose files the archive lacks for that reason. Earlier
+ * releases ignore them because of their prefix. */
+#define UNSCHEDULED_XATTR QUOTA_XATTR_PREFIX "unscheduled"
+#define OMITTED_XATTR     QUOTA_XATTR_PREFIX "omitted"
 /* See compression.h. */
 #define COMPRESSION_XATTR "trusted.quorumfs.compression"
 

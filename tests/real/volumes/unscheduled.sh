@@ -88,7 +88,12 @@ say "a backup and its increments have the files and the option"
 q snapshot create -C "$D" later
 expect 0 "db' is empty in this backup, because scheduled" q backup --path "$R" --snapshot "$weekly" full.tar
 q backup --path "$R" --snapshot later --since "$weekly" increment.tar
-q restore --to "$R/chain" full.tar increment.tar
+expect 0 '^restored' q restore --to "$R/chain" full.tar increment.tar
+refute grep "is empty" <<<"$said"
+q backup --path "$R" --snapshot manual earlier.tar
+q backup --path "$R" --snapshot "$weekly" --since manual omitting.tar
+expect 0 "emptied/db' is empty, because .* scheduled snapshot" q restore --to "$R/emptied" earlier.tar omitting.tar
+expect 0 '^\[true,false\]$' list "$R/emptied/db"
 q backup --path "$R/db" db.tar
 q restore --to "$R/single" db.tar
 for restored in chain/db single; do
@@ -96,6 +101,12 @@ for restored in chain/db single; do
     expect 0 '^\[true,false\]$' list "$R/$restored"
 done
 expect 0 'db/table' q snapshot diff "$weekly" later --path "$R"
+
+say "a rollback that revives the volume mentions the option"
+q snapshot create -C "$D" revived
+rm "$M/single/table"
+q volume delete "$R/single"
+expect 0 "is a volume again.*--no-scheduled-snapshots" q undelete --replace --from revived "$M/single"
 
 say "a change of the option affects only later snapshots"
 q volume set "$R/db" --scheduled-snapshots
