@@ -7,12 +7,14 @@
 #include "cli/kv.h"
 #include "cli/volume/settings.h"
 #include "daemon/volume/driver.h"
+#include "kv/proto/standby.h"
 #include "kv/proto/unscheduled.h"
 #include "util/text.h"
 
 struct exporter {
     struct volumes *v;
     struct buf accounts, unscheduled;
+    uint64_t root;
 };
 
 static int call(void *volumes, const struct kv_op *op, struct buf *data)
@@ -44,9 +46,10 @@ static struct fs_limits settings_of(const struct exporter *e, uint64_t id)
 }
 
 /* Lists the directories of the path, so that the restored files are never open to more users than before. */
-static int put_directories(struct volumes *v, struct slice key, json_t *row)
+static int put_directories(const struct exporter *e, struct slice key, json_t *row, uint64_t *ino)
 {
-    struct kv_reply at = {.attr.ino = FS_ROOT_INO};
+    struct volumes *v = e->v;
+    struct kv_reply at = {.attr.ino = e->root};
     json_t *list = json_array();
     json_object_set_new(row, "directories", list);
     while (key.n) {
@@ -56,6 +59,7 @@ static int put_directories(struct volumes *v, struct slice key, json_t *row)
         json_array_append_new(list, json_pack("{si sI sI}", "mode", (int)(at.attr.mode & ALLPERMS), "uid",
                                               (json_int_t)at.attr.uid, "gid", (json_int_t)at.attr.gid));
     }
+    *ino = at.attr.ino;
     return 0;
 }
 
@@ -78,6 +82,7 @@ static int add_volume(const struct exporter *e, const struct kv_volume *entry, j
     const struct fs_volume *volume = &entry->volume;
     const struct fs_limits settings = settings_of(e, volume->id);
     struct buf path = {0};
+    uint64_t ino = 0;
     json_t *row = json_object();
     put_u8(&path, '/');
     put_bytes(&path, entry->key);
@@ -90,8 +95,8 @@ static int add_volume(const struct exporter *e, const struct kv_volume *entry, j
     json_object_set_new(
         row, "scheduled_snapshots",
         json_boolean(!volume->no_snapshots && !kv_unscheduled_has(buf_slice(&e->unscheduled), volume->id)));
-    int err = volumes_alias_length(buf_slice(&path)) ? -ENAMETOOLONG : put_directories(e->v, entry->key, row);
-    if (!err) err = put_marks(e->v, volume->id, row);
+    int err = volumes_alias_length(buf_slice(&path)) ? -ENAMETOOLONG : put_directories(e, entry->key, row, &ino);
+    if (!err) err = put_marks(e->v, ino, row);
     if (!err) json_array_append(rows, row);
     const bool is_left_out = err == -ENAMETOOLONG || err == -ENOENT;
     if (is_left_out)
@@ -119,6 +124,24 @@ static json_t *list_quotas(struct slice accounts)
     return rows;
 }
 
+/* A standby has no live directories, so its volumes are found in the latest copy. Only there does a name in the root
+ * lead to an inode with a snapshot's tag. */
+static int find_root(struct volumes *v, uint64_t *root)
+{
+    struct kv_op lookup = {.code = KV_LOOKUP, .ino = FS_ROOT_INO, .name = slice_str(KV_STANDBY_LATEST)};
+    struct kv_reply found;
+    struct buf name = {0};
+    *root = FS_ROOT_INO;
+    int err = cli_call(&v->client, &lookup, v->timeout_ms, &found, NULL);
+    if (err < 0 || !fs_tag_of(found.attr.ino)) return err < 0 && err != -ENOENT ? err : 0;
+    err = call(v, &(struct kv_op){.code = KV_READLINK, .ino = found.attr.ino}, &name);
+    lookup.name = buf_slice(&name);
+    if (err >= 0) err = cli_call(&v->client, &lookup, v->timeout_ms, &found, NULL);
+    buf_free(&name);
+    *root = found.attr.ino;
+    return err < 0 ? err : 0;
+}
+
 int volume_settings_export(struct volumes *v)
 {
     struct exporter e = {.v = v};
@@ -126,6 +149,7 @@ int volume_settings_export(struct volumes *v)
     struct kv_volume entry;
     json_t *rows = json_array();
     int err = volumes_fetch(v, &entries);
+    if (!err) err = find_root(v, &e.root);
     if (!err) err = volumes_fetch_unscheduled(v, 0, 0, &e.unscheduled);
     if (!err && kv_client_level(v->client.kv) >= LEVEL_0_7)
         err = kv_quota_list(call, v, KV_QUOTA_SETTINGS, &e.accounts);

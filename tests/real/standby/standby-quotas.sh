@@ -13,8 +13,10 @@ quota set --default --size 1M
 quota set --group $LAB --files 7
 q volume create -C "$C" /guests --no-user-quotas --retained 1G
 make_standby
+setfattr -n trusted.quorumfs.claim -v "bound shop/orders" "$M/guests"
 copy_now
 same_quotas
+diff <(q volume export -C "$C") <(vault volume export)
 expect 1 'accepts changes' vault quota set $ANN --size 1G
 
 quota set $ANN --size 3M
