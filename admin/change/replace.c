@@ -2,6 +2,7 @@
 #include "admin/change/step.h"
 
 #include "admin/client/reports/catch_up.h"
+#include "admin/client/reports/zones.h"
 
 #define QUIET_MS 2000u /* A shorter repair shows no progress. */
 
@@ -43,8 +44,21 @@ enum step_result change__check_replacement(struct change *c)
     return !c->intent.leaves || is_checked_later ? STEP_DONE : change__check_removal(c, &c->proposal);
 }
 
+/* The successor may be in another room. If it is not, the zone's warning would end although the risk remains. */
+static void mention_zone(struct change *c)
+{
+    const char *zone = zones_given_name(c->in->facts, c->intent.leaves);
+    if (!zone || zones_given_name(c->in->facts, c->intent.node)) return;
+    char *command = zones_naming_command(c->intent.node, zone);
+    change__warn(c,
+                 "note: a successor does not inherit the zone of %s. If it is in the same place, run `%s` afterwards",
+                 change__label(c, c->intent.leaves).text, command);
+    free(command);
+}
+
 enum step_result change__announce_replacement(struct change *c)
 {
+    mention_zone(c);
     if (c->proposal.join.witness) change__announce_removal(c, &c->proposal);
     return STEP_DONE;
 }

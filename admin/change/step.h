@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "admin/change/change.h"
+#include "admin/client/member_name.h"
 #include "admin/client/reports/copies.h"
 #include "admin/client/reports/preview.h"
 
@@ -105,6 +106,10 @@ enum step_result change__await_leader(struct change *c);
 const struct node_facts *change__leader(const struct change *c);
 const struct node_facts *change__member(const struct change *c, uint64_t id); /* NULL if it is none */
 const struct node_facts *change__find_member(const struct cluster_facts *f, uint64_t id);
+static inline struct member_words change__label(const struct change *c, uint64_t id)
+{
+    return member_label(c->in->facts, id);
+}
 bool change__is_voter(const struct change *c, uint64_t id);
 const struct node_facts *change__other_learner(const struct change *c, uint64_t own); /* that follows the leader */
 

@@ -5,6 +5,7 @@
 
 #include "admin/client/reports/copies.h"
 #include "base/format.h"
+#include "util/text.h"
 
 /* Where one member is. */
 struct location {
@@ -29,6 +30,15 @@ const char *zones_given_name(const struct cluster_facts *f, uint64_t id)
         if (n->answered && !n->stranger && (!best || status_or(n->status.applied, 0) > status_or(best->applied, 0)))
             best = &n->status;
     return best ? zone_in(best, id) : NULL;
+}
+
+char *zones_naming_command(uint64_t id, const char *name)
+{
+    struct buf command = {0};
+    buf_printf(&command, "quorumfs member zone %" PRIu64 " ", id);
+    text_shell_quote(&command, member_words_of(name).text);
+    put_u8(&command, 0);
+    return (char *)command.p;
 }
 
 /* ---- grouping ---- */

@@ -26,6 +26,8 @@ struct zones {
 
 /* Returns the name that the operator gave a member's zone, or NULL. It borrows from `f`. */
 const char *zones_given_name(const struct cluster_facts *f, uint64_t id);
+/* Returns the command that puts the member in that zone. The caller frees it. */
+char *zones_naming_command(uint64_t id, const char *name);
 /* Groups the members as they are after the change. `newcomer` is the status of the node that it adds. Both may be
  * NULL. */
 struct zones zones_of(const struct cluster_facts *f, const struct forecast_change *change,

@@ -84,3 +84,12 @@ as_host big up --dir m1 >/dev/null
 until_ok 30 can_write "$C" 5s
 expect 1 "node 3 .cellar. does not answer" q status --check -C "$C"
 expect 0 "^zone attic: node 1" q member list -C "$C"
+
+say "a replacement says how to keep the zone"
+q member zone 3 "Ann's room" -C "$C"
+expect 0 "does not inherit the zone of node 3 .cellar" \
+    as_host spare join "$(q token create -C "$C" --replace 3)" --dir m4 --address "$(addr 4)" --no-mount
+# shellcheck disable=SC2034 # `follow` reads it.
+remedy=$said
+QUORUMFS_CLUSTER=$C follow "member zone"
+expect 0 "^zone Ann's room: node 4" q member list -C "$C"
