@@ -128,15 +128,13 @@ static enum step_result refuse_too_few(struct change *c, const struct view *v)
 {
     if (copies_storage_members(&v->status) == 1)
         return change__fail(c, EXIT_FAILED,
-                            "node %" PRIu64
-                            " is the last storage member, and a witness keeps no file data. Nothing was "
-                            "changed; add a storage member first",
-                            v->member.id);
+                            "%s is the last storage member, and a witness keeps no file data. Nothing was changed; add "
+                            "a storage member first",
+                            change__label(c, v->member.id).text);
     return change__fail(c, EXIT_FAILED,
-                        "without node %" PRIu64 ", writes would fail, because they need %" PRIu32
-                        " copies. Nothing was "
-                        "changed; add a storage member first, or lower `quorumfs copies --min`",
-                        v->member.id, v->status.settings.min);
+                        "without %s, writes would fail, because they need %" PRIu32
+                        " copies. Nothing was changed; add a storage member first, or lower `quorumfs copies --min`",
+                        change__label(c, v->member.id).text, v->status.settings.min);
 }
 
 static enum step_result refuse_stranded(struct change *c, uint64_t id, bool loses)
@@ -145,9 +143,9 @@ static enum step_result refuse_stranded(struct change *c, uint64_t id, bool lose
         change__warn(c, "note: the other members have not confirmed all of that node's data, but can read every file");
     else if (c->brings_stores)
         change__warn(c,
-                     "note: the reused stores lack some of that data. If node %" PRIu64
-                     " had other stores, name all of them with --store, and repeat the command",
-                     id);
+                     "note: the reused stores lack some of that data. If %s had other stores, name all of them with "
+                     "--store, and repeat the command",
+                     change__label(c, id).text);
     else if (facts_joined(c->in->facts))
         change__warn(
             c,
@@ -155,10 +153,9 @@ static enum step_result refuse_stranded(struct change *c, uint64_t id, bool lose
             "`quorumfs token create --replace %" PRIu64 "`",
             id);
     return change__fail(c, EXIT_FAILED,
-                        "node %" PRIu64
-                        " does not answer, and stays a member. Start it and repeat the command. If it is "
-                        "gone for ever, `quorumfs member remove %" PRIu64 " --force` gives up that data",
-                        id, id);
+                        "%s does not answer, and stays a member. Start it and repeat the command. If it is gone for "
+                        "ever, `quorumfs member remove %" PRIu64 " --force` gives up that data",
+                        change__label(c, id).text, id);
 }
 
 static enum step_result refuse(struct change *c, const struct view *v)
@@ -173,19 +170,18 @@ static enum step_result refuse(struct change *c, const struct view *v)
                              ? "Bring back the members and disks that `quorumfs status` reports"
                              : "Add or start a member, delete files, or lower `quorumfs copies`";
     return change__fail(c, EXIT_FAILED,
-                        "node %" PRIu64 " stays a member, because %s of its data cannot move: %s. %s. With --force, it "
-                        "is removed anyway and that data %s",
-                        v->member.id, sized(v->bytes).text, copies_obstacle(v->obstacle), remedy,
+                        "%s stays a member, because %s of its data cannot move: %s. %s. With --force, it is removed "
+                        "anyway and that data %s",
+                        change__label(c, v->member.id).text, sized(v->bytes).text, copies_obstacle(v->obstacle), remedy,
                         loses ? "is lost or has fewer copies" : "has fewer copies");
 }
 
 static enum step_result refuse_second_drain(struct change *c, uint64_t earlier)
 {
     return change__fail(c, EXIT_FAILED,
-                        "node %" PRIu64
-                        " is being removed too, and without both the data would have fewer copies. First finish that "
+                        "%s is being removed too, and without both the data would have fewer copies. First finish that "
                         "removal, or keep that node with `quorumfs member remove %" PRIu64 " --cancel`",
-                        earlier, earlier);
+                        change__label(c, earlier).text, earlier);
 }
 
 static enum step_result refuse_unknown(struct change *c)
@@ -198,10 +194,10 @@ static enum step_result refuse_minority(struct change *c, uint64_t id)
     change__each_node(n, c)
     {
         if (n->listed.votes && n->member.id != id && !is_heard(n))
-            change__warn(c, "note: node %" PRIu64 " is unreachable; restore or remove it first", n->member.id);
+            change__warn(c, "note: %s is unreachable; restore or remove it first", change__label(c, n->member.id).text);
     }
-    return change__fail(c, EXIT_FAILED,
-                        "the cluster would have no majority without node %" PRIu64 "; start or add voters first", id);
+    return change__fail(c, EXIT_FAILED, "the cluster would have no majority without %s; start or add voters first",
+                        change__label(c, id).text);
 }
 
 /* The space of a member that is down is gone anyway, and a successor that is yet to be chosen may have any size. */
@@ -213,8 +209,7 @@ static bool breaks_reservations(const struct change *c, const struct view *v, co
 
 static enum step_result refuse_for_reservations(struct change *c, const struct forecast_change *proposal)
 {
-    struct words name;
-    snprintf(name.text, sizeof name.text, "node %" PRIu64, proposal->leave);
+    const struct member_words name = change__label(c, proposal->leave);
     return change__refuse_for_reservations(c, name.text, preview_broken_reservations(c->in->facts, proposal));
 }
 
@@ -227,7 +222,8 @@ enum step_result change__check_removal(struct change *c, const struct forecast_c
     uint64_t earlier = find_earlier_drain(c, &v, proposal);
     if (earlier && v.member.reachable) return refuse_second_drain(c, earlier);
     if (earlier && c->intent.dry_run)
-        change__warn(c, "note: the removal of node %" PRIu64 " would be cancelled first, to keep its copy", earlier);
+        change__warn(c, "note: the removal of %s would be cancelled first, to keep its copy",
+                     change__label(c, earlier).text);
     if (!can_finish(c, &v)) {
         bool is_last_storage = v.step == DRAIN_TOO_FEW && copies_storage_members(&v.status) == 1;
         if (!c->intent.force || is_last_storage) return refuse(c, &v);
@@ -237,10 +233,9 @@ enum step_result change__check_removal(struct change *c, const struct forecast_c
     if (breaks_reservations(c, &v, proposal)) return refuse_for_reservations(c, proposal);
     if (c->intent.kind == CHANGE_CHECK_REPLACEABLE && is_inherited(c, &v) && !c->intent.with_stores)
         change__warn(c,
-                     "warning: node %" PRIu64
-                     " does not answer, and has the only copy of %s. `quorumfs join` replaces it "
-                     "only if it is given that node's stores with --store",
-                     v.member.id, sized(v.member.last_copy_bytes).text);
+                     "warning: %s does not answer, and has the only copy of %s. `quorumfs join` replaces it only if it "
+                     "is given that node's stores with --store",
+                     change__label(c, v.member.id).text, sized(v.member.last_copy_bytes).text);
     return c->intent.dry_run ? STEP_LAST : STEP_DONE;
 }
 
@@ -275,9 +270,8 @@ static enum step_result drain_was_set(struct change *c, int err, const char *tex
     }
     if (err == -EACCES) why = "that needs the role admin";
     if (err == -EPERM) why = "no other storage member would remain";
-    return change__fail(c, err == -ETIMEDOUT ? EXIT_UNREACHABLE : EXIT_FAILED,
-                        "cannot %s moving the data of node %" PRIu64 ": %s", op->flags ? "start" : "stop", op->ino,
-                        why);
+    return change__fail(c, err == -ETIMEDOUT ? EXIT_UNREACHABLE : EXIT_FAILED, "cannot %s moving the data of %s: %s",
+                        op->flags ? "start" : "stop", change__label(c, op->ino).text, why);
 }
 
 static enum step_result set_draining(struct change *c, uint64_t id, bool on)
@@ -289,10 +283,8 @@ static enum step_result set_draining(struct change *c, uint64_t id, bool on)
 static enum step_result earlier_drain_was_cancelled(struct change *c, int err, const char *text)
 {
     if (err) return drain_was_set(c, err, text);
-    change__warn(c,
-                 "note: the removal of node %" PRIu64
-                 " was cancelled, because the cluster needs its copy without node %" PRIu64,
-                 c->action.op.ino, c->removal.id);
+    change__warn(c, "note: the removal of %s was cancelled, because the cluster needs its copy without %s",
+                 change__label(c, c->action.op.ino).text, change__label(c, c->removal.id).text);
     return STEP_PENDING;
 }
 
@@ -320,9 +312,9 @@ enum step_result change__undo_drain(struct change *c)
     if (c->code == EXIT_FAILED && c->removal.started_drain) return set_draining(c, id, false);
     if (c->removal.started_drain || (id && is_draining(c, id)))
         change__warn(c,
-                     "node %" PRIu64 " is still draining; repeat the command, or keep the node with `quorumfs member "
-                     "remove %" PRIu64 " --cancel`",
-                     id, id);
+                     "%s is still draining; repeat the command, or keep the node with `quorumfs member remove %" PRIu64
+                     " --cancel`",
+                     change__label(c, id).text, id);
     return STEP_DONE;
 }
 
@@ -331,8 +323,8 @@ void change__announce_removal(struct change *c, const struct forecast_change *pr
     unsigned before = preview_forecast(c->in->facts, NULL).copies;
     const struct forecast after = preview_forecast(c->in->facts, proposal);
     if (after.copies && after.copies < before)
-        change__warn(c, "warning: without node %" PRIu64 ", the cluster keeps %s of the data instead of %u",
-                     proposal->leave, counted(after.copies, "copy", "copies").text, before);
+        change__warn(c, "warning: without %s, the cluster keeps %s of the data instead of %u",
+                     change__label(c, proposal->leave).text, counted(after.copies, "copy", "copies").text, before);
     char *shortfall = preview_shortfall(c->in->facts, proposal);
     if (shortfall) change__warn(c, "warning: %s", shortfall);
     free(shortfall);
@@ -349,7 +341,7 @@ static enum step_result give_up(struct change *c, const struct view *v)
 {
     if (!c->intent.force || v->step == DRAIN_TOO_FEW) return refuse(c, v);
     const bool loses = list_last_copies(c, v);
-    change__warn(c, "warning: removing node %" PRIu64 " anyway, %s", v->member.id,
+    change__warn(c, "warning: removing %s anyway, %s", change__label(c, v->member.id).text,
                  loses ? "which loses that data" : "which leaves some data with fewer copies");
     c->removal.abandons = true;
     return STEP_DONE;
@@ -387,9 +379,8 @@ enum step_result change__begin_drain(struct change *c)
     r->abandons = is_inherited(c, &v) && r->makes_way;
     if (r->abandons)
         change__warn(c,
-                     "note: node %" PRIu64
-                     " had the only copy of %s; what is on the reused stores returns when this node has joined",
-                     r->id, sized(v.member.last_copy_bytes).text);
+                     "note: %s had the only copy of %s; what is on the reused stores returns when this node has joined",
+                     change__label(c, r->id).text, sized(v.member.last_copy_bytes).text);
     r->bytes = v.bytes;
     bool starts = v.step != DRAIN_DONE && !r->abandons && !only_waits(&v) && v.member.state != KV_MEMBER_DRAINING;
     /* A command that has no time left still starts the drain, and leaves the reading to its repetition. */
@@ -401,16 +392,18 @@ enum step_result change__begin_drain(struct change *c)
 
 static enum step_result time_out(struct change *c, const struct view *v)
 {
-    static const char format[] = "cannot remove node %" PRIu64 ": node %" PRIu64 " %s; repeat the command later";
+    static const char format[] = "cannot remove %s: %s %s; repeat the command later";
     uint64_t id = v->member.id;
     change__each_node(n, c)
     {
         if (only_waits(v) && n->is_member && n->answered && n->member.id != id && safety_is_catching_up(&n->status))
-            return change__fail(c, EXIT_UNREACHABLE, format, id, n->member.id, "is still fetching its file data");
+            return change__fail(c, EXIT_UNREACHABLE, format, change__label(c, id).text,
+                                change__label(c, n->member.id).text, "is still fetching its file data");
     }
     if (v->lagging)
-        return change__fail(c, EXIT_UNREACHABLE, format, id, v->lagging, "has yet to store the newest writes");
-    return change__fail(c, EXIT_UNREACHABLE, "node %" PRIu64 " still holds %s", id, sized(v->bytes).text);
+        return change__fail(c, EXIT_UNREACHABLE, format, change__label(c, id).text, change__label(c, v->lagging).text,
+                            "has yet to store the newest writes");
+    return change__fail(c, EXIT_UNREACHABLE, "%s still holds %s", change__label(c, id).text, sized(v->bytes).text);
 }
 
 static bool is_scanning(const struct node_facts *n)
@@ -441,7 +434,7 @@ static enum step_result await_move(struct change *c, const struct view *v)
     if (c->now - watch->unhindered_at >= CHANGE_STUCK_MS) return give_up(c, v);
     if (watch->seen && v->member.state != KV_MEMBER_DRAINING) {
         c->removal.started_drain = false;
-        return change__fail(c, EXIT_FAILED, "the removal of node %" PRIu64 " was cancelled", v->member.id);
+        return change__fail(c, EXIT_FAILED, "the removal of %s was cancelled", change__label(c, v->member.id).text);
     }
     watch->seen = v->member.state == KV_MEMBER_DRAINING;
     if (change__is_late(c)) return time_out(c, v);
@@ -519,7 +512,8 @@ enum step_result change__remove(struct change *c)
     if (drained != STEP_DONE) return drained;
     /* With no time left to wait for the outcome, the command could not say whether the member has gone. */
     if (member && r->started_drain && !r->was_member && change__is_late(c))
-        return change__fail(c, EXIT_UNREACHABLE, "the time ran out before node %" PRIu64 " could be removed", r->id);
+        return change__fail(c, EXIT_UNREACHABLE, "the time ran out before %s could be removed",
+                            change__label(c, r->id).text);
     r->was_member |= member != NULL;
     if (member && member->listed.votes && !c->intent.node) count_remaining_voters(c);
     return change__ask_leader(c, r->abandons ? KV_ADMIN_REMOVE_FORCED : KV_ADMIN_REMOVE, r->id, was_removed);

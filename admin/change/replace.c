@@ -77,10 +77,8 @@ enum step_result change__choose_predecessor(struct change *c)
         return STEP_DONE;
     }
     if (!own->listed.votes && own->answered && catch_up_pending(own))
-        return change__fail(c, EXIT_UNREACHABLE,
-                            "node %" PRIu64 " does not have all data yet, so node %" PRIu64
-                            " stays; repeat the command",
-                            intent->node, intent->leaves);
+        return change__fail(c, EXIT_UNREACHABLE, "%s does not have all data yet, so %s stays; repeat the command",
+                            change__label(c, intent->node).text, change__label(c, intent->leaves).text);
     c->removal = (struct change_removal){.id = intent->leaves, .announced = true};
     return STEP_DONE;
 }
@@ -93,10 +91,9 @@ static void warn_of_missing_copies(struct change *c, const struct kv_copies_stat
                      sized(s->short_bytes - unreadable).text, counted(s->effective, "copy", "copies").text);
     if (unreadable && c->brings_stores)
         change__warn(c,
-                     "warning: %s of file data has no reachable copy. If node %" PRIu64
-                     " had other stores, name all of them with --store, and repeat the command. Otherwise see "
-                     "`quorumfs status`",
-                     sized(unreadable).text, c->intent.leaves);
+                     "warning: %s of file data has no reachable copy. If %s had other stores, name all of them with "
+                     "--store, and repeat the command. Otherwise see `quorumfs status`",
+                     sized(unreadable).text, change__label(c, c->intent.leaves).text);
 }
 
 /* The replacement itself has succeeded, so a repair that cannot finish is only a warning. */

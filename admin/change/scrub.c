@@ -34,7 +34,7 @@ static enum step_result was_requested(struct change *c, int err, const char *tex
     struct change_scrub *s = c->scrubs->asked;
     if (!err) s->pass = strtoull(text, NULL, 10);
     if (!err || !text[0]) return STEP_PENDING;
-    return change__fail(c, EXIT_FAILED, "cannot verify the copies on node %" PRIu64 ": %s", s->node, text);
+    return change__fail(c, EXIT_FAILED, "cannot verify the copies on %s: %s", change__label(c, s->node).text, text);
 }
 
 static enum step_result request(struct change *c, const struct node_facts *n)
@@ -62,15 +62,16 @@ static bool can_scrub(const struct node_facts *n)
 static void skip(struct change *c, struct change_scrub *s)
 {
     if (!s->was_skipped)
-        change__warn(c, "warning: node %" PRIu64 " cannot verify its copies now; run `quorumfs scrub` when it is back",
-                     s->node);
+        change__warn(c, "warning: %s cannot verify its copies now; run `quorumfs scrub` when it is back",
+                     change__label(c, s->node).text);
     s->was_skipped = true;
 }
 
 static enum step_result time_out(struct change *c, const struct node_facts *n)
 {
-    return change__fail(c, EXIT_UNREACHABLE, "node %" PRIu64 " has yet to verify its copies; repeat the command %s",
-                        n->member.id, n->answered ? "with more time" : "when this machine can reach that node");
+    return change__fail(c, EXIT_UNREACHABLE, "%s has yet to verify its copies; repeat the command %s",
+                        change__label(c, n->member.id).text,
+                        n->answered ? "with more time" : "when this machine can reach that node");
 }
 
 static void show_progress(struct change *c, const struct node_facts *n)
@@ -79,8 +80,8 @@ static void show_progress(struct change *c, const struct node_facts *n)
         change__progress(c, "verifying the copies on node %" PRIu64 ": %" PRIu64 " %%", n->member.id,
                          n->status.scrub_percent.value);
     else
-        change__progress(c, "waiting to verify the copies on node %" PRIu64 ", which does not answer at %s",
-                         n->member.id, n->member.addr);
+        change__progress(c, "waiting to verify the copies on %s, which does not answer at %s",
+                         change__label(c, n->member.id).text, n->member.addr);
 }
 
 /* The caller's verdict accounts for damage that remains, once the leader has heard of it. */
@@ -90,7 +91,8 @@ static bool has_finished(struct change *c, const struct node_facts *n, struct ch
     if (!status_nonzero(n->status.scrub_last_unrepaired)) return true;
     if (!s->damaged_at) {
         s->damaged_at = c->now;
-        change__warn(c, "warning: node %" PRIu64 " has damage that it cannot repair; see `quorumfs status`", s->node);
+        change__warn(c, "warning: %s has damage that it cannot repair; see `quorumfs status`",
+                     change__label(c, s->node).text);
     }
     return c->now - s->damaged_at >= CHANGE_REPORTS_MS;
 }

@@ -41,7 +41,7 @@ void placement_print(FILE *to, const struct cluster_facts *f, const struct kv_co
         fprintf(to, "moving: %s\n", copies_progress(status->moving_bytes, status->move_rate).text);
     for (const struct kv_member_copies *m = status->members; m < status->members + status->nmembers; m++) {
         if (m->state == KV_MEMBER_IN) continue;
-        fprintf(to, "  node %" PRIu64 " is %s, with %s left to move\n", m->id, copies_member_state(m),
+        fprintf(to, "  %s is %s, with %s left to move\n", member_label(f, m->id).text, copies_member_state(m),
                 sized(m->held_bytes).text);
     }
     if (settings->parity.on || status->parity.coded_bytes) placement_print_parity(to, f, status);

@@ -4,6 +4,7 @@
 #include "admin/client/reports/diagnose.h"
 #include "admin/client/reports/preview.h"
 #include "admin/monitor/placement.h"
+#include "base/format.h"
 #include "cli/options.h"
 #include "util/text.h"
 
@@ -81,14 +82,16 @@ static bool predates_parity(const char *release) { return strverscmp(release, le
 
 static int check_formats(const struct cluster_facts *f)
 {
-    struct words cause = {""};
+    struct buf cause = {0};
     if (!predates_parity(diagnose_level(&f->nodes[f->leader].status))) return EXIT_OK;
-    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n && !cause.text[0]; n++)
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n && !cause.n; n++)
         if (n->is_member && (!n->answered || predates_parity(diagnose_supported(&n->status))))
-            snprintf(cause.text, sizeof cause.text, ", but node %" PRIu64 " %s", n->member.id,
-                     n->answered ? "runs an earlier release" : "does not answer");
-    return fail(EXIT_FAILED, "parity needs the formats of %s%s; upgrade and start all members, and repeat the command",
-                level_release(LEVEL_0_11), cause.text);
+            buf_printf(&cause, ", but %s %s", member_label(f, n->member.id).text,
+                       n->answered ? "runs an earlier release" : "does not answer");
+    fail(EXIT_FAILED, "parity needs the formats of %s%s; upgrade and start all members, and repeat the command",
+         level_release(LEVEL_0_11), cause.n ? (const char *)cause.p : "");
+    buf_free(&cause);
+    return EXIT_FAILED;
 }
 
 static int check_members(const struct budget *b)
@@ -117,23 +120,22 @@ static int check_members(const struct budget *b)
                 members + 1 - b->k);
 }
 
-static int check_gain(struct budget b)
+static int check_gain(const struct cluster_facts *f, struct budget b)
 {
     const unsigned columns = budget_columns(&b);
     const uint64_t with_copies = budget_holds(&b, b.eligible);
     unsigned smallest = plan_first(b.eligible);
     if (columns && budget_holds_coded(&b, b.eligible, columns) > with_copies) return EXIT_OK;
     plan_for_each(m, b.eligible) smallest = b.members[m].capacity < b.members[smallest].capacity ? m : smallest;
-    const uint64_t id = b.members[smallest].id;
+    const struct member_words label = member_label(f, b.members[smallest].id);
     if (!b.members[smallest].disk_bytes)
-        return fail(
-            EXIT_FAILED,
-            "the gain is unknown, because node %" PRIu64 " has not reported its size; start or replace it first", id);
+        return fail(EXIT_FAILED, "the gain is unknown, because %s has not reported its size; start or replace it first",
+                    label.text);
     b.settings.parity.columns = 0;
     return fail(EXIT_FAILED,
                 "parity gains nothing over the %s that fit in copies, because the members differ too much in size; add "
-                "disks to the small ones (smallest: node %" PRIu64 "), or %s",
-                sized(with_copies).text, id, budget_columns(&b) ? "use --columns auto" : "add a machine");
+                "disks to the small ones (smallest: %s), or %s",
+                sized(with_copies).text, label.text, budget_columns(&b) ? "use --columns auto" : "add a machine");
 }
 
 static int check_layout(const struct cluster_facts *f, struct kv_parity wanted)
@@ -144,7 +146,7 @@ static int check_layout(const struct cluster_facts *f, struct kv_parity wanted)
     in.census.budget.settings.parity = wanted;
     int code = check_formats(f);
     if (!code) code = check_members(&in.census.budget);
-    return code ? code : check_gain(in.census.budget);
+    return code ? code : check_gain(f, in.census.budget);
 }
 
 /* A change that only frees space is welcome on a full cluster. */

@@ -169,7 +169,7 @@ static void print_json(const struct run *r)
 static void print_summary(const struct run *r, const struct cluster_facts *f)
 {
     for (const struct target *t = r->targets; t < r->targets + r->count; t++) {
-        printf("node %" PRIu64 ": ", t->node->member.id);
+        printf("%s: ", member_label(t->code ? f : NULL, t->node->member.id).text);
         if (t->error[0])
             printf("not scrubbed: %s", t->error);
         else

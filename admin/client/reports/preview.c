@@ -4,7 +4,6 @@
 #include <ctype.h>
 #include <stdlib.h>
 
-#include "admin/client/member_name.h"
 #include "admin/client/reports/copies.h"
 #include "admin/client/reports/zones.h"
 #include "util/json.h"
@@ -82,8 +81,8 @@ void preview_print_for(const struct admin *j, const struct forecast_change *chan
     if (shortfall) printf("%c%s.\n", toupper((unsigned char)*shortfall), shortfall + 1);
     free(shortfall);
     if (after.coding_awaits)
-        printf("No further data is coded until node %" PRIu64 " has returned, or has been replaced or removed.\n",
-               after.coding_awaits);
+        printf("No further data is coded until %s has returned, or has been replaced or removed.\n",
+               member_label(&j->f, after.coding_awaits).text);
     else if ((change && change->ages) || after.coded_bytes > before.coded_bytes)
         puts("These figures apply once all present data is old enough and has been coded.");
     if (warns_of_zones) zones_print_warnings(stdout, &j->f, change, newcomer);
@@ -102,16 +101,19 @@ uint64_t preview_space_needed(const struct cluster_facts *f, const struct foreca
     return bytes ? bytes + 2 * status_or(view.leader->map_bytes, 0) : 0;
 }
 
-struct words preview_space_advice(const struct cluster_facts *f, const struct forecast_change *change, uint64_t member)
+struct member_words preview_space_advice(const struct cluster_facts *f, const struct forecast_change *change,
+                                         uint64_t member)
 {
-    struct words w = {"add disks"};
+    struct member_words w = {"add disks"};
+    enum { LABEL_MAX = sizeof w.text / 2 };
     const struct forecast after = preview_forecast(f, change);
     uint64_t bytes;
     if (after.too_small_is_unknown)
-        snprintf(w.text, sizeof w.text, "start or replace node %" PRIu64 ", which has not reported its size",
-                 after.too_small);
+        snprintf(w.text, sizeof w.text, "start or replace %.*s, which has not reported its size", LABEL_MAX,
+                 member_label(f, after.too_small).text);
     else if ((bytes = preview_space_needed(f, change, member)))
-        snprintf(w.text, sizeof w.text, "add %.12s to node %" PRIu64, sized(bytes).text, member);
+        snprintf(w.text, sizeof w.text, "add %.12s to %.*s", sized(bytes).text, LABEL_MAX,
+                 member_label(f, member).text);
     else if ((bytes = preview_space_needed(f, change, 0)))
         snprintf(w.text, sizeof w.text, "add %.12s to each storage member", sized(bytes).text);
     return w;
@@ -126,10 +128,9 @@ char *preview_shortfall(const struct cluster_facts *f, const struct forecast_cha
     if (!leaver || leaver->reachable || !after.excess_bytes || after.too_small_is_unknown) return NULL;
     struct words form = counted(after.copies, "copy", "copies");
     if (after.coded_bytes) snprintf(form.text, sizeof form.text, "%u+%u columns", after.columns, after.copies - 1);
-    return str_printf("without node %" PRIu64
-                      ", the file data does not fit in %s, so some of it lacks redundancy until "
-                      "you add a machine, %s, or delete files",
-                      change->leave, form.text, preview_space_advice(f, change, 0).text);
+    return str_printf("without %s, the file data does not fit in %s, so some of it lacks redundancy until you add a "
+                      "machine, %s, or delete files",
+                      member_label(f, change->leave).text, form.text, preview_space_advice(f, change, 0).text);
 }
 
 /* ---- more copies ---- */
@@ -139,12 +140,12 @@ char *preview_copies_objection(const struct cluster_facts *f, const struct forec
     const struct forecast after = preview_forecast(f, change);
     const char *otherwise = change->settings ? "" : ", or keep the present number with `quorumfs copies N`";
     if (!after.excess_bytes || after.copies <= preview_forecast(f, NULL).copies) return NULL;
-    const struct words advice = preview_space_advice(f, change, after.too_small);
+    const struct member_words advice = preview_space_advice(f, change, after.too_small);
     if (after.too_small_is_unknown)
         return str_printf("%u copies may not fit. Nothing was changed; %s%s", after.copies, advice.text, otherwise);
-    return str_printf("the file data does not fit in %u copies, and node %" PRIu64 " would be full. Nothing was "
-                      "changed; %s, or delete files%s",
-                      after.copies, after.too_small, advice.text, otherwise);
+    return str_printf(
+        "the file data does not fit in %u copies, and %s would be full. Nothing was changed; %s, or delete files%s",
+        after.copies, member_label(f, after.too_small).text, advice.text, otherwise);
 }
 
 void preview_suggest_copies(FILE *to, const struct cluster_facts *f)

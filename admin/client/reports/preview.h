@@ -3,6 +3,7 @@
 #define QFS_CLUSTER_PREVIEW_H
 
 #include "admin/client/admin.h"
+#include "admin/client/member_name.h"
 #include "admin/client/words.h"
 #include "kv/space/safety.h"
 
@@ -18,7 +19,8 @@ void preview_print_for(const struct admin *j, const struct forecast_change *chan
 /* See forecast_space_needed(). */
 uint64_t preview_space_needed(const struct cluster_facts *f, const struct forecast_change *change, uint64_t member);
 /* For a change with an excess, says how much space to add: to this member if that suffices, and otherwise to all. */
-struct words preview_space_advice(const struct cluster_facts *f, const struct forecast_change *change, uint64_t member);
+struct member_words preview_space_advice(const struct cluster_facts *f, const struct forecast_change *change,
+                                         uint64_t member);
 /* Returns NULL, or a warning if the change removes a dead member whose data the others have no space for. The caller
  * frees it. */
 char *preview_shortfall(const struct cluster_facts *f, const struct forecast_change *change);

@@ -76,7 +76,7 @@ until_ok 60 q status -C m4 --check
 
 say "a move outlasts its command, and can be cancelled or completed"
 expect 3 "is still draining" q member remove -C m4 "$holder" --timeout 1ms
-expect 0 "node $holder is draining" q status -C m4
+expect 0 "node $holder \(.+\) is draining" q status -C m4
 expect 0 "stays a member" q member remove -C m4 "$holder" --cancel
 expect 0 "is not being removed" q member remove -C m4 "$holder" --cancel
 until_ok 60 has_single_copies

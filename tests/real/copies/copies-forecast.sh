@@ -61,7 +61,7 @@ placed 2
 await "copies == 2 and available_bytes >= $before"
 
 say "a change that cannot finish is refused before anything moves"
-expect 1 "does not fit in 3 copies, and node 4 would be full" q copies 3 -C "$C"
+expect 1 "does not fit in 3 copies, and node 4 .host4. would be full" q copies 3 -C "$C"
 expect 1 "too little free space" q member replace 2 "4=$(addr 4)" -C "$C" --dry-run
 expect 1 "too little free space" q leave --dir m2
 refute grep -q "moving data" <<<"$said"

@@ -34,7 +34,7 @@ expect 0 "The disk $WORK/store of node 1 may still hold this data" q status -C "
 refute grep -q "or delete them" <<<"$said"
 
 say "the member stays until the disk is back"
-expect 1 "node 1 stays a member.*no member that has the data is reachable" q member remove -C "$C" 1
+expect 1 "node 1 .*stays a member.*no member that has the data is reachable" q member remove -C "$C" 1
 grep -Eq "^  /?v[0-9] " <<<"$said" || die "no file is listed: $said"
 for n in 2 3; do mount -o remount,size=24M "$D/n$n"; done # Local nodes count on only a third of their disks.
 mount --bind "$WORK/medium" "$WORK/store"

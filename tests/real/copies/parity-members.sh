@@ -32,7 +32,7 @@ say "without two machines, neither is given up"
 end 1
 end 2
 await "bytes_by_copies[0] > 0"
-expect 1 "node 1 does not answer, and stays a member" q member remove -C "$C" 1
+expect 1 "node 1 .*does not answer, and stays a member" q member remove -C "$C" 1
 run_node 2 --store "$D/store2.1"
 
 say "a dead machine is replaced without a spare"

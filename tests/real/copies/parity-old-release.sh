@@ -10,7 +10,7 @@ for n in 1 2 3 4; do run_node $n --cluster "$C" --new; done
 QFS=$OLD run_node 5 --cluster "$C" --new
 healthy
 q copies -C "$C" 2
-expect 1 "node 5 runs an earlier release; upgrade" parity on --dry-run
+expect 1 "node 5 .*runs an earlier release; upgrade" parity on --dry-run
 expect 0 "^parity: off$" parity off
 end 5
 run_node 5

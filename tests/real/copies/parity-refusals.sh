@@ -34,7 +34,7 @@ coded 2 2
 put_files more 30
 coded 2 2
 until_ok 30 is_refused "does not fit" off
-expect 1 "node 1 stays a member.*too little free space" q member remove -C "$C" 1
+expect 1 "node 1 .*stays a member.*too little free space" q member remove -C "$C" 1
 expect 1 "does not fit in 3 copies" q copies -C "$C" 3
 expect 1 "does not fit in 2 copies.*add [.0-9]+M to .*or delete files" parity off
 holds "parity['enabled'] and parity['pending_bytes'] == 0"

@@ -19,7 +19,7 @@ reinstall() {
     halt "$1"
     expect 0 "has the only copy of .* with --store" q token create -C "$C" --replace "$2"
     join=(as_host host2 join "$(q token create -C "$C" --replace "$2" --with-stores)" --dir "after$2" --address "$3")
-    expect 1 "If node $2 had other stores" "${join[@]}" --store "$D/store2.1"
+    expect 1 "If node $2 .*had other stores" "${join[@]}" --store "$D/store2.1"
     holds "any(m['id'] == $2 for m in members)"
     expect 0 "store2.2: reusing the data of node $2" "${join[@]}" --store "$D/store2.1" --store "$D/store2.2"
     intact files

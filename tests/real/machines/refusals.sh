@@ -69,7 +69,7 @@ q up --dir m1 &
 q up --dir m2
 wait $!
 await "not member[3]['reachable'] and member[2]['reachable'] and member[1]['reachable']"
-refused "node 3, which has not reported its size" copies 3
+refused "node 3[^,]*, which has not reported its size" copies 3
 q up --dir m3
 await "member[3]['reachable']"
 refused "would be full" copies 3

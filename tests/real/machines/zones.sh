@@ -70,6 +70,9 @@ q member zone 1 attic -C "$C"
 resolved zone-at-risk
 halt m3
 expect 1 "^degraded: node 3 .cellar. does not answer" q status --check -C "$C"
+removal_says() { q member remove 2 --dry-run -C "$C" 2>&1 | grep "$1"; }
+until_ok 30 removal_says "node 3 .cellar. is unreachable"
+expect 3 "node 3 .cellar.: not scrubbed" q scrub --timeout 3s -C "$C"
 advises node-down "node 3 .cellar.*Start the node on cellar, with"
 until_ok 30 has_metric $page 'host_info.node="3",host="cellar". 1'
 page_shows $page '#problems' 'node 3 \(cellar\) does not answer, since 20\d\d-\d\d-\d\d \d\d:\d\d UTC$' \

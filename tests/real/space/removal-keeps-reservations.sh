@@ -15,8 +15,8 @@ fallocate -l "$(available)M" "$M/reserved"
 refusal="reserved with fallocate would not fit. Nothing was changed"
 expect 1 "would no longer fit" q member remove 3 -C "$C" --dry-run
 expect 1 '"unbacked_bytes": [1-9]' q member remove 3 -C "$C" --dry-run --json
-expect 1 "without node 3, .* $refusal" q member remove 3 -C "$C"
-expect 1 "without node 3, .* $refusal" q leave --dir m3
+expect 1 "without node 3 .host3., .* $refusal" q member remove 3 -C "$C"
+expect 1 "without node 3 .host3., .* $refusal" q leave --dir m3
 expect 1 "without $WORK/disk1, .* $refusal" q disk remove "$WORK/disk1" --dir m1
 expect 0 "would no longer fit" q disk remove "$WORK/disk1" --dir m1 --dry-run --force
 seats_are "$C" "1:voter 2:voter 3:voter"

@@ -13,7 +13,7 @@ ip rule add pref 10 lookup local
 ip rule del pref 0
 ip rule add pref 5 uidrange 65534-65534 dport 710$hidden prohibit
 
-expect 3 "node $hidden has yet to verify.*can reach that node" remove $leaver --timeout "$(deadline 5)s"
+expect 3 "node $hidden .*has yet to verify.*can reach that node" remove $leaver --timeout "$(deadline 5)s"
 ip rule del pref 5
 passes=$(field $hidden scrub_passes)
 expect 0 "node $leaver: removed" remove $leaver

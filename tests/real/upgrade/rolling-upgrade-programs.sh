@@ -50,7 +50,7 @@ all_progress
 for n in 1 2 3 4 5; do
     say "node $n is upgraded"
     has_level $n 0.10.0
-    expect 1 "parity needs the formats of 0.11.0, but node $n runs an earlier release" parity on --after 0s
+    expect 1 "parity needs the formats of 0.11.0, but node $n .*runs an earlier release" parity on --after 0s
     q member ok-to-stop -C "$C" $n --wait "$(deadline 60)s"
     pid=$(pid_of $n)
     kill "$pid"
