@@ -106,6 +106,23 @@ static void bad_sector_beside_a_dead_column_costs_one_file(uint64_t seed) { lose
 
 static void bad_sector_beside_a_dead_copy_costs_one_file(uint64_t seed) { lose_a_member_and_a_sector(seed, 0); }
 
+/* The damaged file is only in the first snapshot, because it is deleted before the second. */
+static void bad_sector_costs_only_the_snapshots_with_its_file(uint64_t seed)
+{
+    struct laws *w = begin(seed, "0000", seed % 2 ? 3 : 0, 2, DATA_BYTES);
+    struct laws_file *f = oldest_file(w);
+    struct laws_machine *dead = holder_of(w, f, seed), *damaged = holder_of(w, f, seed + 1);
+    REQUIRE(w, laws_take_snapshot(w) == 0);
+    laws_switch_off(w, dead);
+    spoil(w, damaged, f);
+    REQUIRE(w, laws_delete(w, oldest_file(w)) == 0 && laws_take_snapshot(w) == 0);
+    laws_check_removal_list(w, dead);
+    give_up(w, dead);
+    laws_check_scrub_list(w);
+    REQUIRE(w, laws_reports(w, PROBLEM_DATA_LOST, 0, ""));
+    laws_free(w);
+}
+
 static void two_dead_members_cost_the_files_that_they_share(uint64_t seed)
 {
     struct laws *w = begin(seed, "00000", seed % 2 ? 2 : 0, 2, DATA_BYTES);
@@ -198,6 +215,7 @@ static void removal_is_advised_only_if_the_narrower_code_fits(uint64_t seed)
 const struct story report_stories[] = {
     {STORY(bad_sector_beside_a_dead_column_costs_one_file)},
     {STORY(bad_sector_beside_a_dead_copy_costs_one_file)},
+    {STORY(bad_sector_costs_only_the_snapshots_with_its_file)},
     {STORY(two_dead_members_cost_the_files_that_they_share)},
     {STORY(preview_lists_the_files_of_a_running_member)},
     {STORY(removal_lists_what_is_damaged_in_all_other_copies)},

@@ -54,9 +54,19 @@ static struct cluster_facts take_facts(struct laws *w)
 
 /* ---- the comparison: a set of files is a map from their names ---- */
 
+static struct laws_text name_of_snapshot(uint64_t id)
+{
+    struct laws_text name;
+    snprintf(name.text, sizeof name.text, "snapshot %" PRIu64, id);
+    return name;
+}
+
 static void add_name(void *names, const struct kv_at_risk *record)
 {
-    if (!record->is_snapshot && record->name.p[0] != '(') omap_put(names, record->name, (struct slice){0});
+    if (record->is_snapshot)
+        omap_put(names, slice_str(name_of_snapshot(record->id).text), (struct slice){0});
+    else if (record->name.p[0] != '(')
+        omap_put(names, record->name, (struct slice){0});
 }
 
 static struct omap *names_in(struct at_risk *list)
@@ -74,18 +84,48 @@ static void read_replied(struct kv_call *call, const struct kv_reply *reply)
     a->done = true;
 }
 
-static bool can_read(struct laws *w, struct slice name, uint64_t patience_ns)
+static bool can_read(struct laws *w, struct slice name, struct kv_op read, uint64_t patience_ns)
 {
     struct awaited a = {0};
-    struct kv_call call = {.op = {.code = KV_GET, .name = name, .len = KV_DATA_MAX},
-                           .deadline = clock_now(operator_clock(w)) + patience_ns,
-                           .done = read_replied,
-                           .arg = &a};
+    read.len = KV_DATA_MAX;
+    struct kv_call call = {
+        .op = read, .deadline = clock_now(operator_clock(w)) + patience_ns, .done = read_replied, .arg = &a};
     kv_call(w->client, &call);
     laws_await(w, &a.done);
     if (a.err && a.err != -EIO && (a.err != -ETIMEDOUT || patience_ns == CALL_NS))
         laws_broken(w, LAW_REPORTS, "%.*s is neither read nor lost: %s", (int)name.n, name.p, err_text(a.err));
     return !a.err;
+}
+
+static void judge(struct laws *w, const struct omap *listed, const char *command, struct slice name, bool is_read)
+{
+    if (is_read == omap_get(listed, name, &(struct slice){0}))
+        laws_broken(w, LAW_REPORTS, "%s %s %.*s, which %s be read", command, is_read ? "lists" : "omits", (int)name.n,
+                    name.p, is_read ? "can" : "cannot");
+}
+
+static bool can_read_snapshot(struct laws *w, uint32_t id, uint64_t patience_ns)
+{
+    const uint64_t tag = fs_snapshot_tag(id);
+    struct buf list = {0};
+    struct slice name;
+    struct fs_attr attr;
+    const int err =
+        laws_ask(w, (struct kv_op){.code = KV_READDIR, .ino = FS_ROOT_INO | tag, .len = KV_DATA_MAX}, &list);
+    if (err) laws_broken(w, LAW_REPORTS, "snapshot %" PRIu32 " cannot be listed: %s", id, err_text(err));
+    bool is_read = true;
+    for (struct reader in = reader_of(buf_slice(&list)); is_read && kv_dirent_next(&in, &name, &attr);)
+        is_read = can_read(w, name, (struct kv_op){.code = KV_READ, .ino = attr.ino | tag}, patience_ns);
+    buf_free(&list);
+    return is_read;
+}
+
+/* A schedule may create or delete its snapshots between the list and the reads. */
+static void compare_snapshots(struct laws *w, const struct omap *listed, const char *command, uint64_t patience_ns)
+{
+    for (struct fs_snapshot s = {0}; fs_snapshot_next(&w->model->store->fs, s.id, &s);)
+        if (s.kind == KV_SNAPSHOT_MANUAL)
+            judge(w, listed, command, slice_str(name_of_snapshot(s.id).text), can_read_snapshot(w, s.id, patience_ns));
 }
 
 /* Frees the list. */
@@ -96,11 +136,9 @@ static unsigned compare(struct laws *w, struct omap *listed, const char *command
     unsigned unreadable = 0;
     for (bool more = omap_seek(&it, files, slice_of("", 0)); more; more = omap_next(&it)) {
         const struct slice name = omap_iter_key(&it);
-        const bool is_read = can_read(w, name, patience_ns);
+        const bool is_read = can_read(w, name, (struct kv_op){.code = KV_GET, .name = name}, patience_ns);
         unreadable += !is_read;
-        if (is_read == omap_get(listed, name, &(struct slice){0}))
-            laws_broken(w, LAW_REPORTS, "%s %s %.*s, which %s be read", command, is_read ? "lists" : "omits",
-                        (int)name.n, name.p, is_read ? "can" : "cannot");
+        judge(w, listed, command, name, is_read);
     }
     omap_free(files);
     omap_free(listed);
@@ -164,7 +202,9 @@ unsigned laws_check_scrub_list(struct laws *w)
     if (!err) err = at_risk_find_users(&source, &ranges, &list);
     if (err) laws_broken(w, LAW_REPORTS, "the scrub cannot list the files: %s", err_text(err));
     struct omap *in_status = names_in_status(&facts);
-    const unsigned unreadable = compare(w, names_in(&list), "the scrub", CALL_NS);
+    struct omap *listed = names_in(&list);
+    compare_snapshots(w, listed, "the scrub", CALL_NS);
+    const unsigned unreadable = compare(w, listed, "the scrub", CALL_NS);
     if (in_status) compare(w, in_status, "status", CALL_NS);
     buf_free(&ranges);
     facts_free(&facts);
@@ -188,7 +228,9 @@ unsigned laws_check_removal_list(struct laws *w, struct laws_machine *m)
     const bool was_on = !m->off;
     if (was_on) laws_switch_off(w, m);
     if (was_on) laws_sleep(w, LAWS_NOTICE_MS);
-    const unsigned unreadable = compare(w, names_in(&list), "the removal", WAITS_NS);
+    struct omap *listed = names_in(&list);
+    compare_snapshots(w, listed, "the removal", WAITS_NS);
+    const unsigned unreadable = compare(w, listed, "the removal", WAITS_NS);
     if (was_on) laws_switch_on(w, m);
     w->in_trial = false;
     return unreadable;

@@ -27,9 +27,9 @@
  * 10. A shortage refuses, and loses nothing. All members run out of bytes, inodes, a disk quota or memory, and may
  *    restart. Writes then fail with ENOSPC, health names the resource and the members, and files and snapshots stay.
  *    Within 10 seconds of the release, writes succeed, and health stops saying that they fail.
- * 12. Reports of loss are exact. After any loss, a scrub lists the files whose reads fail, and no others, and `status`
- *    then names the same. A removal lists those that cannot be read without its member. Stories go beyond what was
- *    promised, with more data than one member holds (report_stories.c). */
+ * 12. Reports of loss are exact. After any loss, a scrub lists the files and snapshots whose reads fail, and no
+ *    others, and `status` then names the same files. A removal lists those that cannot be read without its member.
+ *    Stories go beyond what was promised, with more data than one member holds (report_stories.c). */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
