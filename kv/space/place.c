@@ -442,6 +442,11 @@ void kv__place_claimed(struct kv__place *pl, uint64_t member, const struct band_
     place_view_claimed(pl->view, member, claim);
 }
 
+void kv__place_lost(struct kv__place *pl, uint64_t member, uint64_t last, uint64_t bytes)
+{
+    place_view_lost(pl->view, member, last, bytes);
+}
+
 void kv__place_data_added(struct kv__place *pl, uint64_t bytes)
 {
     pl->added_bytes += bytes;

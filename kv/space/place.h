@@ -34,6 +34,8 @@ void kv__place_reset(struct kv__place *pl); /* The role has changed, or the stat
 void kv__place_band_changed(struct kv__place *pl, uint64_t last);
 /* Notes an offer (raft/data/surplus.h) or a claim that is not committed yet. */
 void kv__place_claimed(struct kv__place *pl, uint64_t member, const struct band_claim *claim);
+/* Notes how much of its share of the band a member has found no copy of. */
+void kv__place_lost(struct kv__place *pl, uint64_t member, uint64_t last, uint64_t bytes);
 void kv__place_data_added(struct kv__place *pl, uint64_t bytes);
 void kv__place_data_died(struct kv__place *pl);
 /* A writer pauses until its data has been placed, so the open range counts as idle at once. */

@@ -29,18 +29,22 @@ static plan_set last_copies(const struct plan *p, const struct plan_band *b)
     return result | b->copies | (plan_equivalent(b, b->copies) ? 0 : b->keepers);
 }
 
-/* Returns how much of the band its excused holders lack. Each reports only its total, which `lost` spreads over its
- * bands. One that has just restarted reports nothing yet, and is taken to lack everything. */
-static uint64_t take_lost(const struct plan *p, const struct plan_band *b, uint64_t lost[RAFT_PEERS_MAX])
+/* A member's total stands in until it has reported on the band. One that has just restarted reports nothing yet, and if
+ * no other does, everything counts. Copies all lack the same ranges, but each column can lack other rows. A change of
+ * code voids the excuses, although the data stays lost. */
+uint64_t plan_lost(const struct plan *p, const struct plan_band *b)
 {
-    plan_set excused = b->excused & p->budget.reachable;
-    uint64_t bytes = excused ? b->bytes : 0;
-    plan_for_each(m, excused)
+    const plan_set excused = b->excused & p->budget.reachable;
+    uint64_t least = UINT64_MAX, most = 0;
+    plan_for_each(m, plan_recodes(b) ? p->budget.reachable : excused)
     {
-        if (p->in->members[m].lost_bytes) bytes = min_u64(bytes, lost[m]);
+        const uint64_t total = p->in->members[m].lost_bytes;
+        const uint64_t bytes = b->lost[m] ? min_u64(b->lost[m], total) : excused & plan_one(m) ? total : 0;
+        if (bytes) least = min_u64(least, bytes);
+        most = max_u64(most, bytes);
     }
-    plan_for_each(m, excused) lost[m] -= min_u64(lost[m], bytes);
-    return b->k ? min_u64(bytes * b->k, plan_live(b)) : bytes;
+    if (!most) return excused ? b->bytes : 0;
+    return min_u64(b->k ? most : least, b->bytes);
 }
 
 /* Data that gets no holders is lost if a complete member reports it, because that one has asked all others. */
@@ -85,13 +89,12 @@ void plan_census(const struct plan *p, struct census *out)
 {
     const struct plan_input *in = p->in;
     const struct plan_band open = open_range(in);
-    uint64_t lost[RAFT_PEERS_MAX] = {0}, unplaced_lost = lost_everywhere(p);
+    uint64_t unplaced_lost = lost_everywhere(p);
     *out = (struct census){.budget = p->budget};
-    plan_for_each(m, p->budget.all) lost[m] = in->members[m].lost_bytes;
     for (const struct plan_band *b = in->bands; b < in->bands + in->nbands; b++) {
         uint64_t part = b->proven ? 0 : min_u64(unplaced_lost, b->bytes);
         unplaced_lost -= part;
-        count_band(p, b, max_u64(part, take_lost(p, b, lost)), out);
+        count_band(p, b, max_u64(part, min_u64(plan_lost(p, b) * max_u64(b->k, 1), plan_live(b))), out);
     }
     count_band(p, &open, min_u64(unplaced_lost, open.bytes), out);
 }

@@ -22,7 +22,6 @@ enum {
     FILL_GAP = FILL_SCALE / 20, /* Members that differ by less are balanced. */
     SMALL_DIVISOR = 4,          /* Bands below this part of the full size are merged. */
     CHECKSUM_DIVISOR = 256,     /* The checksums add this part to a parity column. */
-    REMNANT_DIVISOR = 16,       /* A member that has less than this part of its columns has lost them whole. */
     MERGE_RATIO = 8,            /* Holders verify a merged band again, so a large one does not take tiny ones. */
 };
 
@@ -93,10 +92,6 @@ static void discount_lost_data(struct plan *p)
     for (const struct plan_band *b = p->in->bands; b < p->in->bands + p->in->nbands; b++)
         if (b->excused) plan_for_each(m, b->excused & charged_holders(p, b)) excused[m] += b->bytes;
     plan_for_each(m, p->budget.all) p->budget.assigned[m] -= min_u64(excused[m], p->in->members[m].lost_bytes);
-    plan_for_each(m, p->budget.all)
-    {
-        if (p->in->members[m].lost_bytes > excused[m] - excused[m] / REMNANT_DIVISOR) p->emptied |= plan_one(m);
-    }
 }
 
 void plan_survey(struct plan *p, const struct plan_input *in)

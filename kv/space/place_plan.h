@@ -22,6 +22,7 @@ struct plan_band {
     uint64_t bytes;      /* on each holder; see plan_live() */
     uint64_t coded_live; /* its live bytes, if `k` is not 0 */
     uint64_t born_s;
+    uint64_t lost[RAFT_PEERS_MAX];   /* the bytes of which each member has last reported to find no copy, or 0 */
     uint8_t k, kept_k;               /* of the holders and the keepers; 0 for copies */
     uint8_t former_k;                /* see struct band */
     uint8_t columns[RAFT_PEERS_MAX]; /* by member; band_kept_column(), or UINT8_MAX */
@@ -74,7 +75,6 @@ struct plan {
     uint64_t band_total;               /* the live bytes of all bands */
     uint64_t band_weight;              /* the live bytes that would take as much space if they had copies */
     plan_set fetching;                 /* members that have a band to fetch of which a copy may be reachable */
-    plan_set emptied;                  /* members that lack nearly all of the bands in which they are excused */
 
     uint32_t nactions;
     struct plan_action actions[PLAN_ACTIONS_MAX];
@@ -98,6 +98,8 @@ bool plan_frees_space(const struct plan *p);
 /* Describes the copies. It fills in everything except the rate and the figures of df. */
 void plan_describe(const struct plan *p, struct kv_copies_status *out);
 
+/* Returns how many of a holder's bytes of the band are lost. It errs on the high side. */
+uint64_t plan_lost(const struct plan *p, const struct plan_band *b);
 /* Counts the copies. The caller fills in the promised space. */
 void plan_census(const struct plan *p, struct census *out);
 

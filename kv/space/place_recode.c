@@ -9,9 +9,10 @@
 
 enum {
     RUNNING_MAX = 8,
-    USED_PER_FREE = 4, /* With more, age is ignored. */
-    OPEN_MIN_S = 20,   /* An open range that keeps growing is cut after this long, */
-    OPEN_DIVISOR = 8,  /* or after this part of the age for coding. */
+    USED_PER_FREE = 4,    /* With more, age is ignored. */
+    OPEN_MIN_S = 20,      /* An open range that keeps growing is cut after this long, */
+    OPEN_DIVISOR = 8,     /* or after this part of the age for coding. */
+    REMNANT_DIVISOR = 16, /* A member that has less than this part of its column has lost it whole. */
 };
 
 /* A silent member counts with the space that it last reported. */
@@ -96,13 +97,18 @@ bool recode_is_repair(const struct plan *p, const struct plan_band *b, unsigned 
     return k < b->kept_k && plan_count(remaining) < plan_width(p, b->kept_k);
 }
 
+static bool lacks_column(const struct plan *p, const struct plan_band *b)
+{
+    return plan_lost(p, b) > b->bytes - b->bytes / REMNANT_DIVISOR;
+}
+
 /* If the members have too few counted columns, one that offers more may have the rest. A band that lacks a whole
  * column has no file left to protect. */
 static bool has_source(const struct plan *p, const struct plan_band *b, unsigned k)
 {
     const struct budget *budget = &p->budget;
     if (plan_equivalent(b, b->copies & b->keepers & budget->reachable))
-        return !b->excused || (recode_is_repair(p, b, k) && !(b->excused & p->emptied));
+        return !b->excused || (recode_is_repair(p, b, k) && !lacks_column(p, b));
     return b->offered & budget->reachable && !plan_equivalent(b, b->copies) && recode_is_repair(p, b, k);
 }
 

@@ -260,6 +260,13 @@ void place_view_claimed(struct place_view *v, uint64_t member, const struct band
     v->has_retractions |= b->retracting != 0;
 }
 
+void place_view_lost(struct place_view *v, uint64_t member, uint64_t last, uint64_t bytes)
+{
+    struct plan_band *b = find_band(v, last);
+    int m = place_view_find(v, member);
+    if (b && m >= 0) b->lost[m] = bytes;
+}
+
 void place_view_forget_retractions(struct place_view *v)
 {
     for (size_t i = 0; v->has_retractions && i < v->input.nbands; i++) v->bands[i].retracting = 0;
@@ -328,6 +335,7 @@ static void update_bands(struct place_view *v, const struct kv__store *st)
         struct plan_band b = old && !old->stale ? *old : load_band(v, st->map, last);
         b.coded_live = bytes;
         b.bytes = plan_share(bytes, b.k);
+        if (old && old->stale && (b.excused || !b.settled)) memcpy(b.lost, old->lost, sizeof b.lost);
         if (old && old->stale && old->proven)
             note_arrivals(v, plan_recodes(old) ? b.confirmed & ~old->confirmed : b.copies & ~old->copies, b.bytes);
         v->bands[to] = b;

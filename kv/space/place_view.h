@@ -51,6 +51,7 @@ void place_view_update(struct place_view *v, const struct kv__place_env *env);
 void place_view_tick(struct place_view *v, const struct kv__place_env *env);
 void place_view_band_changed(struct place_view *v, uint64_t last);
 void place_view_claimed(struct place_view *v, uint64_t member, const struct band_claim *claim);
+void place_view_lost(struct place_view *v, uint64_t member, uint64_t last, uint64_t bytes);
 /* Call this when an entry has been applied. The members repeat the retractions that still apply. */
 void place_view_forget_retractions(struct place_view *v);
 void place_view_forget_bands(struct place_view *v);

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 
 #include "raft/data/data_priv.h"
+#include "raft/data/vacancy.h"
 
 #define REVIEW_RANGES 4096u
 #define RETRY_RANGES  1024u
@@ -100,9 +101,11 @@ void data__damage_result(struct node_data *nd, const struct repair_result *resul
 {
     const struct repair_request *part = &result->part;
     bool is_local = !part->forwards && part->cause != REPAIR_INSTALL;
+    const uint64_t lost = damage_set_bytes(&nd->damage.set, DAMAGE_ANY_LOSS);
     switch (result->outcome) {
     case REPAIR_FETCHED:
         forget(nd, part->range, DAMAGE_ANY_LOSS);
+        if (damage_set_bytes(&nd->damage.set, DAMAGE_ANY_LOSS) < lost) data_retry_lost(nd);
         break;
     case REPAIR_INTACT:
     case REPAIR_STORED:
@@ -118,12 +121,14 @@ void data__damage_result(struct node_data *nd, const struct repair_result *resul
     }
 }
 
+/* Vacant data is in nobody's share. The member that has found it lost stores it, and then offers it. */
 void data_supply(struct node_data *nd, struct node_range range, const uint8_t *bytes)
 {
     uint64_t end = (uint64_t)range.off + range.n;
     struct damage_item item = {.range = {range.index, range.off}};
     if (repair_load(nd->queue, REPAIR_COMPACTION).request_bytes > SUPPLIED_MAX) return;
-    while (range.n && data__damage_next(nd, &item, range.index, DAMAGE_LOST) && item.range.off < end) {
+    const unsigned wanted = data__scrubs_vacancy(nd, range.index) ? DAMAGE_ANY_LOSS : DAMAGE_LOST;
+    while (range.n && data__damage_next(nd, &item, range.index, wanted) && item.range.off < end) {
         uint32_t from = (uint32_t)max_u64(item.range.off, range.off);
         const struct node_range part = {range.index, from,
                                         (uint32_t)(min_u64((uint64_t)item.range.off + item.range.n, end) - from)};
@@ -134,7 +139,13 @@ void data_supply(struct node_data *nd, struct node_range range, const uint8_t *b
     }
 }
 
-void data_retry_lost(struct node_data *nd) { nd->damage.lost.at = 0; }
+/* A pass that is under way has already left some ranges behind, so another one follows it. */
+void data_retry_lost(struct node_data *nd)
+{
+    struct damage_retry *retry = &nd->damage.lost;
+    retry->at = 0;
+    retry->urgent_passes = retry->cursor.index ? 2 : 1;
+}
 
 /* A holder that confirms the whole band has found its lost ranges, so the next review asks for them again. */
 void data__damage_band_changed(struct node_data *nd, const struct band *b)
@@ -182,36 +193,64 @@ static void review_some(struct node_data *nd)
 {
     struct damage *d = &nd->damage;
     for (uint32_t count = 0; count < REVIEW_RANGES; count++) {
-        if (!damage_set_next(&d->set, &d->reviewed, UINT64_MAX, DAMAGE_ANY)) {
+        struct damage_item next = {.range.index = d->reviewed + 1};
+        if (!damage_set_next(&d->set, &next, UINT64_MAX, DAMAGE_ANY)) {
             d->unsettled = d->unsettled_in_review;
             d->unsettled_in_review = false;
-            d->reviewed = (struct damage_item){0};
+            d->reviewed = 0;
             return;
         }
-        uint64_t index = d->reviewed.range.index;
+        uint64_t index = next.range.index;
         forget_deleted(nd, index);
         for (struct damage_item item = {.range.index = index}; damage_set_next(&d->set, &item, index, DAMAGE_ANY);
              count++)
             review_item(nd, &item);
         note_unsettled(nd, index);
-        d->reviewed = (struct damage_item){.range.index = index + 1};
+        d->reviewed = index;
     }
 }
 
 static void retry_some(struct node_data *nd, struct damage_retry *retry, unsigned flags, uint64_t pause_ns)
 {
-    struct damage_item *item = &retry->cursor;
+    struct damage_item item = {.range = retry->cursor};
     retry->at = now(nd) + pause_ns;
     for (uint32_t count = 0; count < RETRY_RANGES; count++) {
-        if (!damage_set_next(&nd->damage.set, item, UINT64_MAX, flags)) {
-            *item = (struct damage_item){0};
-            return;
+        if (!damage_set_next(&nd->damage.set, &item, UINT64_MAX, flags)) {
+            item = (struct damage_item){0};
+            retry->urgent_passes -= retry->urgent_passes > 0;
+            break;
         }
-        if (flags == DAMAGE_CORRUPT && !is_unsettled_corruption(nd, item)) continue;
-        bool forwards = item->state == DAMAGE_LOST_ELSEWHERE;
+        if (flags == DAMAGE_CORRUPT && !is_unsettled_corruption(nd, &item)) continue;
+        bool forwards = item.state == DAMAGE_LOST_ELSEWHERE;
         repair_submit(nd->queue,
-                      (struct repair_request){.cause = REPAIR_COMPACTION, .range = item->range, .forwards = forwards});
+                      (struct repair_request){.cause = REPAIR_COMPACTION, .range = item.range, .forwards = forwards});
     }
+    retry->cursor = item.range;
+    if (retry->urgent_passes) retry->at = 0;
+}
+
+/* Tells the leader how much this node lacks of each band. The rows say only that it lacks something. */
+static void report_some(struct node_data *nd)
+{
+    struct damage *d = &nd->damage;
+    struct buf claims = {0};
+    for (uint32_t count = 0; count < REVIEW_RANGES;) {
+        struct damage_item item = {.range.index = d->reported + 1};
+        struct band b;
+        if (!damage_set_next(&d->set, &item, UINT64_MAX, DAMAGE_LOST) || !data__band_from(nd, item.range.index, &b)) {
+            d->reported = 0;
+            break;
+        }
+        uint64_t bytes = 0;
+        for (item = (struct damage_item){.range.index = b.first}; damage_set_next(&d->set, &item, b.last, DAMAGE_LOST);
+             count++)
+            bytes += item.range.n;
+        band_claim_encode(&(struct band_claim){.last = b.last, .holding = BAND_EXCUSED}, &claims);
+        put_u64(&claims, bytes);
+        d->reported = b.last;
+    }
+    if (claims.n) data__send_claims(nd, buf_slice(&claims));
+    buf_free(&claims);
 }
 
 static void log_new_loss(struct node_data *nd)
@@ -253,6 +292,7 @@ void data__damage_review(struct node_data *nd)
     if (data__view(nd).stopped || data__view(nd).receiving) return;
     review_some(nd);
     update_record(nd);
+    if (log_level(nd->log) >= LEVEL_0_12) report_some(nd);
     if (repair_idle(nd->queue, REPAIR_REFILL)) log_new_loss(nd);
     if (!d->unsettled) d->backoff_ns = d->corrupt.at = 0;
     if (!repair_idle(nd->queue, REPAIR_COMPACTION)) return;

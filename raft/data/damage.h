@@ -8,7 +8,10 @@
  *     state                            consequence                          repeated by
  *     corrupt, in a settled band       The confirmation is retracted.       the band's duty (holding.h)
  *     corrupt, unsettled, not lost     The node is not `complete`.          this module, with a back-off
- *     lost                             It counts in `lost_bytes`.           this module, once a minute */
+ *     lost                             It counts in `lost_bytes`.           this module, once a minute
+ *
+ * Each repetition covers a bounded number of ranges. Once some lost data may have returned, they follow each other
+ * without that pause until all ranges have been tried. */
 #ifndef QFS_RAFT_DATA_DAMAGE_H
 #define QFS_RAFT_DATA_DAMAGE_H
 
@@ -16,18 +19,20 @@
 #include "raft/data/data.h"
 
 struct damage_retry {
-    struct damage_item cursor;
+    struct node_range cursor;
     uint64_t at;
+    unsigned urgent_passes; /* The cursor has to reach the end so many times before the next pause. */
 };
 
 struct damage {
     struct damage_set set;
-    struct damage_item reviewed;         /* the position of the review, which takes several steps in a large set */
+    uint64_t reviewed;                   /* The review continues after this entry. */
     bool unsettled, unsettled_in_review; /* There is a range of the second kind; the current review has met one. */
     struct damage_retry corrupt, lost;
     bool recalled; /* The recorded byte has been submitted for repair. */
     uint64_t backoff_ns;
     uint64_t logged_bytes; /* lost bytes that the node's log has mentioned */
+    uint64_t reported;     /* The reports of lost bytes continue after this entry. */
 };
 
 void data__damage_result(struct node_data *nd, const struct repair_result *result);

@@ -76,6 +76,12 @@ uint64_t data__vacant_ranges(const struct node_data *nd, uint64_t first, uint64_
     return v.index;
 }
 
+bool data__scrubs_vacancy(const struct node_data *nd, uint64_t index)
+{
+    struct band b;
+    return data__band_at(nd, index, &b) && begin_band(&(struct vacancy){0}, nd, &b);
+}
+
 /* ---- offering ---- */
 
 bool data__is_stranded(const struct node_data *nd, const struct band *b)

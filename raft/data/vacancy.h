@@ -14,6 +14,8 @@
 /* Adds about 1 MiB of the vacant data that this node has to scrub, from the entries `first` to `last`. It visits a
  * bounded number of bands and entries, and returns the index at which to continue. */
 uint64_t data__vacant_ranges(const struct node_data *nd, uint64_t first, uint64_t last, struct ranges *out);
+/* Returns whether the entry's band has vacant data that this node has to scrub. */
+bool data__scrubs_vacancy(const struct node_data *nd, uint64_t index);
 
 bool data__is_stranded(const struct node_data *nd, const struct band *b);
 /* Returns whether this keeper of a coded band stores some of another column. The search begins after the entry

@@ -22,7 +22,10 @@ void kv__claims_propose(void *server, uint64_t member, struct slice claims, bool
     struct node_status status;
     node_status(s->node, &status);
     for (struct reader r = reader_of(claims); news.n < KV_PAGE_MAX && band_claim_next(&r, &claim);) {
-        if (!claim.generation) kv__place_claimed(s->place, member, &claim);
+        if (!claim.generation && claim.holding == BAND_EXCUSED)
+            kv__place_lost(s->place, member, claim.last, get_u64(&r));
+        else if (!claim.generation)
+            kv__place_claimed(s->place, member, &claim);
         if (!kv__band_claim_has_effect(s->store, member, &claim)) continue;
         kv__place_claimed(s->place, member, &claim);
         if (stalled) continue;

@@ -4,7 +4,9 @@
 #include "tests/sim/laws/story.h"
 
 #include "admin/recover/recover_return.h"
+#include "raft/data/data_priv.h"
 #include "raft/log/planes.h"
+#include "raft/node/node_priv.h"
 #include "tests/sim/laws/survivors.h"
 
 #define DISK_BYTES  (56 * LAWS_SEGMENT)
@@ -166,15 +168,20 @@ static void scrub_of_a_lone_survivor_finds_the_lost_files(uint64_t seed)
     laws_free(w);
 }
 
-static void copied_columns_regain_their_redundancy(uint64_t seed)
+static void lose_two(struct laws *w, unsigned first, unsigned second)
 {
-    struct laws *w = begin_coded(seed, "00000", 4);
-    const unsigned first = 1 + (unsigned)(seed % 5), second = 1 + first % 5;
     laws_switch_off(w, story_machine(w, first));
     laws_switch_off(w, story_machine(w, second));
     laws_sleep(w, LAWS_NOTICE_MS);
     give_up(w, first);
     give_up(w, second);
+}
+
+static void copied_columns_regain_their_redundancy(uint64_t seed)
+{
+    struct laws *w = begin_coded(seed, "00000", 4);
+    const unsigned first = 1 + (unsigned)(seed % 5);
+    lose_two(w, first, 1 + first % 5);
     REQUIRE(w, scrub_and_read(w) == w->nfiles && files_with(w, 4, 0) == w->nfiles);
     story_write(w, FILE_BYTES);
 
@@ -186,17 +193,28 @@ static void copied_columns_regain_their_redundancy(uint64_t seed)
     laws_free(w);
 }
 
+/* A standby's source sends the lost files again, and the log brings them to every member. */
+static void supplied_data_fills_vacant_columns(uint64_t seed)
+{
+    struct laws *w = begin_coded(seed, "00000", 4);
+    const unsigned first = 1 + (unsigned)(seed % 5);
+    lose_two(w, first, 1 + first % 5);
+    REQUIRE(w, scrub_and_read(w) == w->nfiles);
+    for (unsigned i = 0; i < w->nfiles; i++, laws_sleep(w, 500)) {
+        const struct node_range range = w->files[i].range;
+        laws_each_machine(m, w) if (laws_serves(m)) node_supply(m->server->node, range, laws_contents(w, range).p);
+    }
+    await_redundancy(w, 2);
+    laws_free(w);
+}
+
 /* Four members remain, so the bands that have lost two columns get enough holders again. They narrow once one returns.
  */
 static void copied_columns_complete_an_assigned_code(uint64_t seed)
 {
     struct laws *w = begin_coded(seed, "000000", 4);
-    const unsigned first = 1 + (unsigned)(seed % 6), second = 1 + first % 6;
-    laws_switch_off(w, story_machine(w, first));
-    laws_switch_off(w, story_machine(w, second));
-    laws_sleep(w, LAWS_NOTICE_MS);
-    give_up(w, first);
-    give_up(w, second);
+    const unsigned first = 1 + (unsigned)(seed % 6);
+    lose_two(w, first, 1 + first % 6);
     laws_sleep(w, 30000);
     const unsigned lost = scrub_and_read(w);
     REQUIRE(w, lost && files_with(w, 3, 2) == w->nfiles - lost && files_with(w, 4, 0) > lost / 2);
@@ -248,10 +266,71 @@ static void lost_page_costs_only_its_file(uint64_t seed)
     laws_free(w);
 }
 
+/* The member with the bad page also gets a missing column of each band that both dead members held. */
+static void lost_page_is_told_from_lost_columns(uint64_t seed)
+{
+    struct laws *w = begin_coded(seed, "000000", 4);
+    struct laws_file *f = w->files, *other = w->files;
+    for (; !shares_band(w, f); f++) REQUIRE(w, f + 1 < w->files + w->nfiles);
+    const unsigned first = outsider_of(w, f);
+    for (; outsider_of(w, other) == first; other++) REQUIRE(w, other + 1 < w->files + w->nfiles);
+    const unsigned worn = outsider_of(w, other);
+    unsigned second = 1, doomed = 0;
+    while (second == first || second == worn) second++;
+    laws_each_file(g, w) doomed += outsider_of(w, g) != first && outsider_of(w, g) != second;
+    story_corrupt(w, story_machine(w, worn), f);
+    lose_two(w, first, second);
+    AWAIT(w, files_with(w, 3, 2) >= w->nfiles - doomed - 2);
+    laws_sleep(w, 30000);
+    laws_census(w);
+    REQUIRE(w, files_with(w, 4, 0) == doomed && scrub_and_read(w) > doomed);
+    const uint64_t lost = laws_copies(w)->bytes_by_copies[0];
+    REQUIRE(w, lost > doomed * FILE_BYTES && lost < (doomed + 1) * FILE_BYTES);
+    laws_free(w);
+}
+
+/* ---- data that has returned ---- */
+
+static uint64_t lost_bytes(const struct node *n) { return damage_set_bytes(&n->data->damage.set, DAMAGE_ANY_LOSS); }
+
+static void note_read(struct node *n, struct node_range range, uint32_t off, enum repair_outcome outcome)
+{
+    const struct repair_request read = {.range = {range.index, range.off + off, 1}, .forwards = true};
+    data__damage_result(n->data, &(struct repair_result){.part = read, .outcome = outcome});
+}
+
+/* The model has too few files, so the member is told of failed reads of single bytes. The last two can be read. */
+static void returned_data_is_noticed_behind_many_lost_ranges(uint64_t seed)
+{
+    enum { RANGES = 1100 };
+    struct laws *w = begin_coded(seed, "00000", 4);
+    const unsigned dead = has_data_column(w, w->files, 4) ? 4 : 5;
+    const struct node_range column = laws_copy_on(w->files, story_machine(w, dead))->part;
+    lose_two(w, 4, 5);
+    story_write(w, FILE_BYTES);
+    pass_checkpoint(w);
+    AWAIT(w, files_with(w, 2, 2) == 1 && !has_surplus(w));
+    struct laws_file *readable = w->files;
+    while (readable->k != 2) readable++;
+    unsigned id = 1;
+    while (has_data_column(w, readable, id)) id++;
+    struct node *n = story_machine(w, id)->server->node;
+    for (uint32_t i = 0; i < RANGES; i++) note_read(n, column, 2 * i, REPAIR_LOST);
+    for (uint32_t i = 0; i < 2; i++) note_read(n, readable->range, 2 * i, REPAIR_LOST);
+    note_read(n, readable->range, 0, REPAIR_FETCHED);
+    REQUIRE(w, lost_bytes(n) == RANGES + 1);
+    laws_sleep(w, 10000);
+    REQUIRE(w, lost_bytes(n) == RANGES);
+    laws_free(w);
+}
+
 const struct story regain_stories[] = {
     {STORY(scrub_of_a_lone_survivor_finds_the_lost_files)},
     {STORY(copied_columns_regain_their_redundancy)},
+    {STORY(supplied_data_fills_vacant_columns)},
     {STORY(copied_columns_complete_an_assigned_code)},
     {STORY(lost_page_costs_only_its_file)},
+    {STORY(lost_page_is_told_from_lost_columns)},
+    {STORY(returned_data_is_noticed_behind_many_lost_ranges)},
     {0},
 };

@@ -940,6 +940,7 @@ static void a_band_with_lost_data_keeps_its_code(void **state)
     BEGIN(2, 8, 8, 8);
     write_coded(GIB);
     bands[0].excused = A;
+    in.members[0].lost_bytes = 4 * KIB;
     in.settings.parity.on = false;
     come_to_rest();
     assert_true(bytes_with(2, 3) == plan_live(&bands[0]) && plan.recoding_stuck == KV_STUCK_SOURCE);
@@ -975,12 +976,59 @@ static void a_band_with_lost_data_regains_its_redundancy_beside_its_old_columns(
     assert_int_equal(with_old_column - plan.budget.assigned[1], plan_share(plan_live(&bands[0]), 3));
 }
 
+static void lose(struct plan_band *b, unsigned m, uint64_t bytes)
+{
+    b->excused |= plan_one(m);
+    b->lost[m] = bytes;
+    in.members[m].lost_bytes += bytes;
+}
+
+static void a_lost_page_does_not_wait_for_the_lost_columns_of_other_bands(void **state)
+{
+    BEGIN(2, 8, 8, 8, 8);
+    write_coded(6 * GIB);
+    remove_last_member();
+    lose(&bands[0], 0, 4 * KIB);
+    for (size_t i = 1; i < in.nbands; i++) lose(&bands[i], 0, bands[i].bytes);
+    come_to_rest();
+    assert_true(in.nbands > 16 && bytes_with(2, 3) == plan_live(&bands[0]) && bands[0].k == 2);
+}
+
+static void the_losses_of_different_members_add_up(void **state)
+{
+    BEGIN(2, 8, 8, 8, 8);
+    write_coded(6 * GIB);
+    lose(&bands[0], 0, KIB);
+    lose(&bands[0], 1, 5 * KIB);
+    lose(&bands[1], 1, 20 * KIB);
+    lose(&bands[1], 2, 20 * KIB);
+    lose(&bands[2], 0, 100 * KIB);
+    lose(&bands[2], 3, 100 * KIB);
+    decide();
+    assert_int_equal(status.bytes_by_copies[0], 3 * (125 * KIB));
+}
+
+static void lost_data_counts_while_its_band_changes_its_code(void **state)
+{
+    BEGIN(2, 8, 8, 8, 8);
+    write_coded(6 * GIB);
+    remove_last_member();
+    lose(&bands[0], 0, 4 * KIB);
+    while (!plan_recodes(&bands[0])) assert_true(step());
+    bands[0].excused = 0;
+    decide();
+    assert_int_equal(status.bytes_by_copies[0], 2 * (4 * KIB));
+}
+
 static void a_repair_leaves_space_for_lost_data_to_return(void **state)
 {
     BEGIN(2, 8, 8, 8, 8);
     write_coded(12 * GIB);
     remove_last_member();
-    for (size_t i = 0; i < in.nbands; i++) bands[i].excused = A | B | C;
+    for (size_t i = 0; i < in.nbands; i++) {
+        bands[i].excused = A | B | C;
+        for (unsigned m = 0; m < 3; m++) bands[i].lost[m] = bands[i].bytes / 2;
+    }
     for (unsigned m = 0; m < 3; m++) in.members[m].lost_bytes = 2 * GIB;
     come_to_rest();
     assert_true(bytes_with(2, 3) > GIB && status.stuck == KV_STUCK_SPACE);
@@ -1111,6 +1159,9 @@ int main(void)
         cmocka_unit_test(finishes_a_change_whose_old_code_is_out_of_reach),
         cmocka_unit_test(a_band_with_lost_data_keeps_its_code),
         cmocka_unit_test(a_band_with_lost_data_regains_its_redundancy_beside_its_old_columns),
+        cmocka_unit_test(a_lost_page_does_not_wait_for_the_lost_columns_of_other_bands),
+        cmocka_unit_test(the_losses_of_different_members_add_up),
+        cmocka_unit_test(lost_data_counts_while_its_band_changes_its_code),
         cmocka_unit_test(a_repair_leaves_space_for_lost_data_to_return),
         cmocka_unit_test(a_code_with_too_few_members_stays_until_columns_are_offered),
         cmocka_unit_test(a_change_that_cannot_be_taken_back_goes_on_without_a_removed_holder),
