@@ -2,6 +2,7 @@
 to pass stores on."""
 import contextlib
 import ctypes
+import fcntl
 import json
 import mmap
 import os
@@ -165,6 +166,15 @@ def map_files(paths):
 
 def read_all_pages():
     return sum(len(view[::PAGE]) for view in views)
+
+
+def take_kernel_lease(fd):
+    signal.signal(signal.SIGIO, signal.SIG_IGN)
+    fcntl.fcntl(fd, fcntl.F_SETLEASE, fcntl.F_WRLCK)
+
+
+def kernel_lease_state(fd):
+    return re.search(r"LEASE +(\w+) +(\w+)", Path(f"/proc/self/fdinfo/{fd}").read_text()).groups()
 
 
 def keep_only_mapping():
@@ -993,6 +1003,14 @@ class KeptDescriptors(MappingTest):
             self.move_lock()
         self.writer.kill()
         until(lambda: self.is_kept() is False)
+
+    def test_a_lock_does_not_wait_for_a_kernel_lease(self):
+        # A blocking open would return only after the kernel's timeout, which leaves an active read lease.
+        self.writer.call(take_kernel_lease, self.writer.fd)
+        for _ in range(5):
+            self.move_lock()
+            state = self.writer.call(kernel_lease_state, self.writer.fd)
+            self.assertIn(state, [("ACTIVE", "WRITE"), ("BREAKING", "READ")])
 
     def test_a_restart_closes_the_descriptors(self):
         for restart in crash_first, lambda: quorumfs("mount", "--upgrade", FIRST):
