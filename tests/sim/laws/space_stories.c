@@ -66,11 +66,28 @@ static void end_with_free_disks(struct laws *w)
 
 static int keep_session(struct laws *w) { return laws_call(w, (struct kv_op){.code = KV_SESSION_KEEP}); }
 
+/* A checkpoint frees a segment, which the other program takes only at its next tick. */
+static bool has_free_bytes(struct laws *w)
+{
+    uint64_t total, avail;
+    laws_each_machine(m, w)
+    {
+        if (m->member && disk_space(sim_disk_door(m->server->disk), &total, &avail) == 0 && avail) return true;
+    }
+    return false;
+}
+
 /* The retries outlast the client's session, which only its refused changes keep alive. */
 static void retries_do_not_use_up_full_logs(uint64_t seed)
 {
     struct laws *w = begin_with_full_disks(seed);
-    for (unsigned n = 0; n < 330; n++, laws_sleep(w, 2000)) REQUIRE(w, laws_write(w, FILE_BYTES) == -ENOSPC);
+    unsigned refusals = 0;
+    for (unsigned n = 0; n < 330; n++, laws_sleep(w, 2000)) {
+        const int err = laws_write(w, FILE_BYTES);
+        REQUIRE(w, err == -ENOSPC || (err == 0 && has_free_bytes(w)));
+        refusals += err != 0;
+    }
+    REQUIRE(w, refusals >= 325);
     REQUIRE(w, laws_read(w, w->files) == 0 && keep_session(w) == 0);
     end_with_free_disks(w);
 }
