@@ -5,7 +5,7 @@
 
 #include "mount/state.h"
 
-/* Sends a direct write, a copy or a hole punch that may change the range. r->finish must call mount__mapped_changed()
+/* Sends a write(2), a copy or a hole punch that may change the range. r->finish must call mount__mapped_changed()
  * with the range that did change, which is empty after a failure, and then drop the pages of that range. */
 void mount__mapped_change(struct request *r, struct byte_range range);
 void mount__mapped_changed(struct request *r, struct byte_range range);

@@ -9,6 +9,7 @@
 #include "mount/caller/program.h"
 #include "mount/kernel/mappings.h"
 #include "mount/ops/access.h"
+#include "mount/ops/cached_write.h"
 #include "mount/ops/ops.h"
 #include "mount/ops/ops_locality.h"
 #include "mount/ops/ops_quota.h"
@@ -128,6 +129,7 @@ void mount__op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t
     if (locality_is_name(slice_str(name))) return mount__locality_request(req, ino, name, size);
     if (mount__quota_name(name, &skipped)) return get_quotas(req, ino, size, skipped);
     if (strcmp(name, MOUNT_UPGRADE_XATTR) == 0) return get_virtual(req, ino, size, mount__upgrade_request);
+    if (strcmp(name, FS_XATTR_CAPABILITY) == 0) mount__cached_write_expect(req, ino);
     bool may_exist = is_stored(req, name) || (is_acl(name) && !is_connected(req));
     if (!may_exist) return mount__answer_err(req, is_interpreted(name) ? -ENODATA : -EOPNOTSUPP);
     if (refuse_access(req, ino, name, R_OK)) return;

@@ -16,6 +16,7 @@
 
 #include "kv/handover.h"
 #include "kv/store/query.h"
+#include "mount/state.h"
 
 #define PARTIES 8
 #define CODES 256
@@ -32,6 +33,7 @@ struct kv_client {
 };
 
 struct party {
+    bool had_direct_mmap;
     char point[64];
     struct mount *mount;
     struct kv_client client;
@@ -517,6 +519,15 @@ void standin_set_level(struct standin *s, enum format_level level)
 {
     lock(s);
     s->level = level;
+    unlock(s);
+}
+
+void standin_use_page_cache(struct standin *s, unsigned mount, bool uses)
+{
+    lock(s);
+    struct party *p = &s->parties[mount];
+    if (uses) p->had_direct_mmap = p->mount->kernel.direct_mmap;
+    p->mount->kernel.direct_mmap = !uses && p->had_direct_mmap;
     unlock(s);
 }
 

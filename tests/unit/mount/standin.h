@@ -31,6 +31,8 @@ unsigned standin_pending(struct standin *s, unsigned mount);
 void standin_delay(struct standin *s, uint64_t us);
 /* The format level that the mounts see. It is LEVEL_0_2 at first, and again after standin_calm(). */
 void standin_set_level(struct standin *s, enum format_level level);
+/* Makes the files that are opened meanwhile use the page cache, as before Linux 6.6. */
+void standin_use_page_cache(struct standin *s, unsigned mount, bool uses);
 /* Stopped: nothing is executed or answered. */
 void standin_stop(struct standin *s, bool stopped);
 /* Calls of this code of one mount wait before they are executed (`hold`), or their answers wait (`hold_reply`), until

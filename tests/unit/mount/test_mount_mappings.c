@@ -231,6 +231,97 @@ static void test_merge_keeps_a_write_that_follows_its_read(void **state)
     assert_memory_equal(contents, "ab.", sizeof contents);
 }
 
+struct cached_write {
+    pthread_t thread;
+    int fd;
+    const void *data;
+    size_t size;
+};
+
+static void *write_cached(void *arg)
+{
+    const struct cached_write *w = arg;
+    return pwrite(w->fd, w->data, w->size, 0) == (ssize_t)w->size ? NULL : arg;
+}
+
+static void start_cached_write(struct cached_write *w)
+{
+    char path[32];
+    snprintf(path, sizeof path, "/proc/self/fd/%d", a.fd);
+    standin_use_page_cache(s, 0, true);
+    w->fd = open(path, O_RDWR);
+    standin_use_page_cache(s, 0, false);
+    ok(w->fd);
+    assert_int_equal(a.page[0], '.');
+    assert_int_equal(pthread_create(&w->thread, NULL, write_cached, w), 0);
+    standin_await_held(s, 1);
+}
+
+/* The other mount changes the byte after those that the tests look at. */
+static void drop_written_page(void)
+{
+    unsigned char is_loaded;
+    struct stat st;
+    assert_int_equal(a.page[0], 'w');
+    assert_int_equal(pwrite(b.fd, "b", 1, 2), 1);
+    ok(fstat(a.fd, &st));
+    ok(mincore((void *)a.page, PAGE, &is_loaded));
+    assert_false(is_loaded & 1);
+}
+
+/* A store to the same page must not undo the write either. */
+static void expect_cached_write(const struct cached_write *w)
+{
+    void *failure;
+    char contents[2];
+    assert_int_equal(pthread_join(w->thread, &failure), 0);
+    assert_null(failure);
+    const char seen = a.page[0];
+    a.page[1] = 'a';
+    ok(close(w->fd));
+    assert_int_equal(seen, 'w');
+    assert_int_equal(pread(b.fd, contents, sizeof contents, 0), sizeof contents);
+    assert_memory_equal(contents, "wa", sizeof contents);
+}
+
+static void *load_first_page(void *unused) { return a.page[1] ? NULL : &a; }
+
+static void test_cached_write_survives_a_reload_before_its_commit(void **state)
+{
+    pthread_t reader;
+    struct cached_write w = {.data = "w", .size = 1};
+    standin_hold(s, 0, KV_WRITE, true);
+    start_cached_write(&w);
+    drop_written_page();
+    const uint64_t reads = standin_count(s, 0, KV_READ);
+    assert_int_equal(pthread_create(&reader, NULL, load_first_page, NULL), 0);
+    assert_true(eventually(standin_count(s, 0, KV_READ) > reads));
+    standin_hold(s, 0, KV_WRITE, false);
+    assert_int_equal(pthread_join(reader, NULL), 0);
+    expect_cached_write(&w);
+}
+
+/* The writer stops after it has copied the first page, because the other mount has yet to load the second. */
+static void test_cached_write_survives_a_reload_before_its_request(void **state)
+{
+    static const char contents[2 * PAGE] = "w";
+    put("source", contents, sizeof contents);
+    const int fd = open(on(1, "source"), O_RDONLY);
+    volatile char *source = mmap(NULL, sizeof contents, PROT_READ, MAP_SHARED, fd, 0);
+    assert_true(source != MAP_FAILED);
+    ok(madvise((void *)source, sizeof contents, MADV_RANDOM));
+    assert_int_equal(source[0], 'w');
+    struct cached_write w = {.data = (void *)source, .size = sizeof contents};
+    standin_hold(s, 1, KV_READ, true);
+    start_cached_write(&w);
+    drop_written_page();
+    assert_int_equal(a.page[0], '.');
+    standin_hold(s, 1, KV_READ, false);
+    expect_cached_write(&w);
+    ok(munmap((void *)source, sizeof contents));
+    ok(close(fd));
+}
+
 static struct side idle[8];
 
 static void lock_beside_idle_mappings(const char *lock_name)
@@ -411,6 +502,8 @@ int main(void)
         mapped_test(test_each_delegation_refreshes_the_mapping),
         mapped_test(test_ranges_share_a_page),
         mapped_test(test_merge_keeps_a_write_that_follows_its_read),
+        mapped_test(test_cached_write_survives_a_reload_before_its_commit),
+        mapped_test(test_cached_write_survives_a_reload_before_its_request),
         mapped_test(test_release_finds_the_dirty_one_among_many_mappings),
         mapped_test(test_releases_write_a_large_mapping_without_dropping_it),
         mapped_test(test_stores_follow_an_unlock_among_many_mappings),
