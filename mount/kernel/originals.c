@@ -161,6 +161,8 @@ void originals__end_drop(struct originals *o)
     for (omap_seek(&it, old, slice_str("")); it.valid; omap_next(&it))
         if (load_u64(omap_iter_value(&it).p) == o->generation)
             omap_put(o->blocks, omap_iter_key(&it), omap_iter_value(&it));
+        else
+            store_sum(o, load_be64(omap_iter_key(&it).p) * ORIGINAL_BYTES, bytes_at(&it));
     omap_free(old);
 }
 

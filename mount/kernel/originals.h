@@ -42,7 +42,8 @@ enum original_kind originals__kind(const struct originals *o, struct byte_range 
 /* Restores the originals of the blocks whose checksums match `data`, which is padded with zeros. */
 void originals__recognize(struct originals *o, uint64_t off, struct slice data);
 
-/* Call the first before the kernel drops all pages, and the second afterwards. What is loaded in between stays. */
+/* Call the first before the kernel drops all pages, and the second afterwards. What is loaded in between stays. The
+ * other blocks get checksums, because before Linux 6.16 their writes can still arrive. */
 void originals__begin_drop(struct originals *o);
 void originals__end_drop(struct originals *o);
 

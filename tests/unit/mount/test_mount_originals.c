@@ -82,6 +82,20 @@ static enum original_kind kind_of(const struct originals *o, uint64_t block)
     return originals__kind(o, (struct byte_range){block * ORIGINAL_BYTES, (block + 1) * ORIGINAL_BYTES});
 }
 
+/* A block without either would be written whole, over the changes of other mounts. */
+static void test_a_drop_leaves_a_checksum_for_a_late_write(void **state)
+{
+    static const uint8_t block[ORIGINAL_BYTES] = {1};
+    struct originals o = {0};
+    originals__load(&o, (struct byte_range){0, sizeof block}, slice_of(block, sizeof block));
+    originals__begin_drop(&o);
+    originals__end_drop(&o);
+    assert_int_equal(kind_of(&o, 0), ORIGINAL_SUMMED);
+    originals__recognize(&o, 0, slice_of(block, sizeof block));
+    assert_int_equal(kind_of(&o, 0), ORIGINAL_KEPT);
+    originals__free(&o);
+}
+
 static void test_a_checksum_recognizes_only_its_original(void **state)
 {
     static uint8_t file[BYTES] = {1, [ORIGINAL_BYTES] = 2, [2 * ORIGINAL_BYTES] = 3};
@@ -110,6 +124,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_random_steps_match_the_model),
         cmocka_unit_test(test_a_checksum_recognizes_only_its_original),
+        cmocka_unit_test(test_a_drop_leaves_a_checksum_for_a_late_write),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
