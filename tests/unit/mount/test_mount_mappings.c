@@ -220,12 +220,14 @@ static void test_merge_keeps_a_write_that_follows_its_read(void **state)
     take_two_lock_files();
     standin_set_level(s, LEVEL_0_8);
     a.page[0] = 'a';
+    const uint64_t reads = standin_count(s, 0, KV_READ);
     standin_hold_reply(s, 0, KV_READ, true);
     assert_int_equal(pthread_create(&thread, NULL, sync_first_page, NULL), 0);
-    standin_await_held(s, 1);
+    const bool has_read = eventually(standin_count(s, 0, KV_READ) > reads);
     assert_int_equal(pwrite(b.fd, "b", 1, 1), 1);
     standin_hold_reply(s, 0, KV_READ, false);
     assert_int_equal(pthread_join(thread, &failure), 0);
+    assert_true(has_read);
     assert_null(failure);
     assert_int_equal(pread(b.fd, contents, sizeof contents, 0), sizeof contents);
     assert_memory_equal(contents, "ab.", sizeof contents);
@@ -269,13 +271,17 @@ static void drop_written_page(void)
     assert_false(is_loaded & 1);
 }
 
+static void await_cached_write(const struct cached_write *w)
+{
+    void *failure;
+    assert_int_equal(pthread_join(w->thread, &failure), 0);
+    assert_null(failure);
+}
+
 /* A store to the same page must not undo the write either. */
 static void expect_cached_write(const struct cached_write *w)
 {
-    void *failure;
     char contents[2];
-    assert_int_equal(pthread_join(w->thread, &failure), 0);
-    assert_null(failure);
     const char seen = a.page[0];
     a.page[1] = 'a';
     ok(close(w->fd));
@@ -286,7 +292,7 @@ static void expect_cached_write(const struct cached_write *w)
 
 static void *load_first_page(void *unused) { return a.page[1] ? NULL : &a; }
 
-static void test_cached_write_survives_a_reload_before_its_commit(void **state)
+static void reload_during_commit(bool delays_read)
 {
     pthread_t reader;
     struct cached_write w = {.data = "w", .size = 1};
@@ -294,12 +300,18 @@ static void test_cached_write_survives_a_reload_before_its_commit(void **state)
     start_cached_write(&w);
     drop_written_page();
     const uint64_t reads = standin_count(s, 0, KV_READ);
+    standin_hold_reply(s, 0, KV_READ, delays_read);
     assert_int_equal(pthread_create(&reader, NULL, load_first_page, NULL), 0);
     assert_true(eventually(standin_count(s, 0, KV_READ) > reads));
     standin_hold(s, 0, KV_WRITE, false);
+    await_cached_write(&w);
+    standin_hold_reply(s, 0, KV_READ, false);
     assert_int_equal(pthread_join(reader, NULL), 0);
     expect_cached_write(&w);
 }
+
+static void test_cached_write_survives_a_reload_before_its_commit(void **state) { reload_during_commit(false); }
+static void test_cached_write_survives_a_reload_across_its_commit(void **state) { reload_during_commit(true); }
 
 /* The writer stops after it has copied the first page, because the other mount has yet to load the second. */
 static void test_cached_write_survives_a_reload_before_its_request(void **state)
@@ -317,9 +329,10 @@ static void test_cached_write_survives_a_reload_before_its_request(void **state)
     drop_written_page();
     assert_int_equal(a.page[0], '.');
     standin_hold(s, 1, KV_READ, false);
-    expect_cached_write(&w);
+    await_cached_write(&w);
     ok(munmap((void *)source, sizeof contents));
     ok(close(fd));
+    expect_cached_write(&w);
 }
 
 static struct side idle[8];
@@ -388,6 +401,16 @@ static char first_byte(int fd)
     char byte = 0;
     assert_int_equal(pread(fd, &byte, 1, 0), 1);
     return byte;
+}
+
+static void test_a_store_can_restore_the_loaded_byte(void **state)
+{
+    lock(&a, F_WRLCK, WHOLE);
+    for (const char *byte = "a."; *byte; byte++) {
+        a.page[0] = *byte;
+        ok(msync((void *)a.page, PAGE, MS_SYNC));
+        assert_int_equal(first_byte(b.fd), *byte);
+    }
 }
 
 static void test_stores_follow_a_delegated_unlock(void **state)
@@ -501,8 +524,10 @@ int main(void)
         mapped_test(test_two_lock_files_share_a_page_of_a_large_mapping),
         mapped_test(test_each_delegation_refreshes_the_mapping),
         mapped_test(test_ranges_share_a_page),
+        mapped_test(test_a_store_can_restore_the_loaded_byte),
         mapped_test(test_merge_keeps_a_write_that_follows_its_read),
         mapped_test(test_cached_write_survives_a_reload_before_its_commit),
+        mapped_test(test_cached_write_survives_a_reload_across_its_commit),
         mapped_test(test_cached_write_survives_a_reload_before_its_request),
         mapped_test(test_release_finds_the_dirty_one_among_many_mappings),
         mapped_test(test_releases_write_a_large_mapping_without_dropping_it),
