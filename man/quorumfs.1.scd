@@ -656,7 +656,8 @@ See VOLUMES.md. All subcommands but *list* and *export* need the role admin. *--
 The Helm chart runs these commands in its pods; see CONTAINERS.md.
 
 *pod setup* *--namespace* _NAME_ [*--members* _LIST_]
-	Unless a Node has the label quorumfs/member, create the Secret quorumfs-ca and label the first members.
+	Unless a Node has the label quorumfs/member, create the Secret quorumfs-ca and label the first members. A new CA
+	replaces the identities of all volumes.
 
 *pod prepare* *--namespace* _NAME_ *--node* _NAME_ *--state* _DIR_
 	Write the identities and settings of this Node's member. A missing Secret is restored from _DIR_.

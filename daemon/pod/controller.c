@@ -24,7 +24,6 @@
 #define ASK_MS     3000U
 #define COMMAND_MS 20000U
 #define LIFETIME_S (36500 * IO_DAY_S) /* Nothing could renew an identity in a Secret. */
-#define NAME_LABEL "app.kubernetes.io/name"
 
 struct controller {
     const struct pod_config *config;
@@ -55,7 +54,7 @@ static json_t *new_secret(const json_t *persistent, const char *identity)
     json_t *owner = json_pack("{ss ss ss ss}", "apiVersion", "v1", "kind", "PersistentVolume", "name",
                               object_text(persistent, "metadata name"), "uid", object_text(persistent, "metadata uid"));
     return json_pack("{ss ss s{ss ss s{ss} s[o]} s{ss}}", "apiVersion", "v1", "kind", "Secret", "metadata", "name",
-                     object_text(name, "name"), "namespace", object_text(name, "namespace"), "labels", NAME_LABEL,
+                     object_text(name, "name"), "namespace", object_text(name, "namespace"), "labels", POD_APP_LABEL,
                      "quorumfs", "ownerReferences", owner, "stringData", CSI_IDENTITY_KEY, identity);
 }
 
@@ -196,7 +195,7 @@ static char *apply_settings(struct controller *c)
 
 static char *run_pass(struct controller *c)
 {
-    const char *namespace = c->config->namespace, *selector = NAME_LABEL "=quorumfs";
+    const char *namespace = c->config->namespace, *selector = POD_SELECTOR;
     json_t *objects = json_array();
     char *problem = child_list(KUBECTL_WORDS("get", "nodes,pv", "-o", "json"), objects);
     if (!problem) problem = list_lost_pods(objects);

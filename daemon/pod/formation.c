@@ -16,6 +16,7 @@
 #include "daemon/pod/pod.h"
 #include "daemon/volume/kubectl.h"
 #include "io/tls/authority.h"
+#include "raft/log/stores/store_change.h"
 #include "util/file.h"
 
 #define CA_LIFETIME_S (36500 * IO_DAY_S)
@@ -101,11 +102,19 @@ static char *make_ca(json_t *data)
     return err ? str_printf("cannot create a CA in " POD_TLS ": %s", err_text(err)) : NULL;
 }
 
+/* The volumes' identities from an earlier CA could never connect. The controller issues them again. */
+static char *delete_identities(const struct pod_config *config)
+{
+    const char *selector = POD_SELECTOR;
+    return kubectl_run(NULL, KUBECTL_WORDS("delete", "secrets", "-l", selector, "-n", config->namespace), NULL, NULL);
+}
+
 static char *found_cluster(const struct pod_config *config, const json_t *nodes, json_t **secret)
 {
     struct buf founders = {0};
     json_t *data = json_object();
     char *problem = members_choose(nodes, config->members, &founders);
+    if (!problem) problem = delete_identities(config);
     if (!problem) problem = make_ca(data);
     put_entry(data, FOUNDERS, buf_slice(&founders));
     if (!problem) problem = offer_secret(config, data, json_pack("{ss}", UNLABELED, "true"), secret);
@@ -220,13 +229,27 @@ static char *install_identities(const json_t *secret, const char *node)
     return problem;
 }
 
+/* A Node loses its label together with its object, while its disk keeps the id. The member itself reports a
+ * file that cannot be read. */
+static char *check_label(const struct pod_config *config, const json_t *nodes, const char *meta)
+{
+    struct buf contents = {0};
+    const uint64_t id = file_read(meta, FILE_MAX, &contents) ? 0 : log_meta_node(buf_slice(&contents));
+    buf_free(&contents);
+    if (!id || id == members_id(object_find(nodes, "Node", config->node))) return NULL;
+    return str_printf("%s has the data of member %" PRIu64 "; run `kubectl label --overwrite node %s " POD_LABEL
+                      "=%" PRIu64 "`. If that member was removed from the cluster, delete the directory instead",
+                      config->state, id, config->node, id);
+}
+
 static char *write_settings(const struct pod_config *config, const json_t *nodes, const json_t *secret)
 {
     struct buf settings = {0}, founders = entry_of(secret, FOUNDERS);
     char *meta = str_printf("%s/data/meta", config->state);
     const bool has_data = access(meta, F_OK) == 0;
     buf_printf(&settings, "DATA=%s/data\nCA=" POD_TLS "\nIDENTITY=" POD_TLS "/node.pem\n", config->state);
-    char *problem = members_settings(nodes, config->node, (const char *)founders.p, has_data, &settings);
+    char *problem = check_label(config, nodes, meta);
+    if (!problem) problem = members_settings(nodes, config->node, (const char *)founders.p, has_data, &settings);
     if (!problem) problem = write_file(POD_RUNTIME, "node.conf", buf_slice(&settings));
     free(meta);
     buf_free(&founders);

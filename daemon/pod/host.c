@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "admin/client/cluster.h"
@@ -150,11 +151,22 @@ static int leave_groups(void)
     return err;
 }
 
+static int check_executable(const char *root)
+{
+    struct statvfs st;
+    if (statvfs(root, &st) || !(st.f_flag & ST_NOEXEC)) return 0;
+    return fail(EXIT_FAILED,
+                "the filesystem of %s is mounted with noexec; remove that option, or install the chart "
+                "with another stateDirectory",
+                root);
+}
+
 static int enter(const char *root)
 {
     int err = join_namespace("cgroup");
     if (!err) err = join_namespace("ipc");
     if (!err) err = join_namespace("mnt");
+    if (!err) err = check_executable(root);
     if (!err) err = leave_groups();
     if (!err && (chroot(root) || chdir("/") || setsid() < 0))
         err = fail(EXIT_FAILED, "cannot enter %s on the host: %s", root, err_text(-errno));

@@ -20,6 +20,8 @@
 #define POD_RUNTIME   "/run/quorumfs" /* shared by the containers of a member's pod */
 #define POD_TLS       POD_RUNTIME "/tls"
 #define POD_CA_SECRET "quorumfs-ca"
+#define POD_APP_LABEL "app.kubernetes.io/name"
+#define POD_SELECTOR  POD_APP_LABEL "=quorumfs" /* our pods, and the Secrets of the volumes */
 #define POD_PASS_MS   5000U
 
 struct pod_config {

@@ -107,6 +107,15 @@ bool log_was_in_cluster(struct slice meta, uint64_t cluster_id)
     return false;
 }
 
+uint64_t log_meta_node(struct slice meta)
+{
+    for (uint32_t i = 0; i < meta.n / PAGE_BYTES; i++) {
+        struct copy c = copy_get(meta.p + (size_t)i * PAGE_BYTES, i);
+        if (c.state == COPY_GOOD) return c.node;
+    }
+    return 0;
+}
+
 /* Leaves an intact copy in `page`, if there is one. A torn write may have left the two with different states. */
 static struct copy load_twin(struct log *log, uint8_t *page)
 {

@@ -7,7 +7,7 @@ setup:
     - {apiGroups: [""], resources: [nodes], verbs: [get, list, patch]}
     - {apiGroups: [""], resources: [persistentvolumes], verbs: [list]}
   Role:
-    - {apiGroups: [""], resources: [secrets], verbs: [create]}
+    - {apiGroups: [""], resources: [secrets], verbs: [create, list, delete]}
     - {apiGroups: [""], resources: [secrets], resourceNames: [quorumfs-ca], verbs: [get, patch]}
 member:
   ClusterRole:

@@ -25,6 +25,8 @@ int log_marker_owner(struct slice marker, uint64_t *cluster, uint64_t *node);
 void log_marker_assign(uint8_t marker[LOG_STORE_MARKER_BYTES], uint64_t node);
 /* Takes the contents of the file `meta`, and returns whether `quorumfs recover` has moved it out of this cluster. */
 bool log_was_in_cluster(struct slice meta, uint64_t cluster_id);
+/* Takes the same, and returns the id of its node, or 0 if no copy is intact. */
+uint64_t log_meta_node(struct slice meta);
 
 /* The log of a node, for the functions above. */
 struct node;

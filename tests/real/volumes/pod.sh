@@ -13,6 +13,7 @@ needs curl jq faketime
 sandbox
 mount --make-rshared /
 mkdir -p "$D/log" bin groups agent /run/kubelet/{plugins_registry,pods/{a,b,c}}
+mount --bind agent agent
 mount -t cgroup2 none groups
 GROUP=$(mktemp -d "$WORK/groups/quorumfs-test-XXXXXX")
 teardown() {
@@ -35,6 +36,7 @@ case "$1 $2" in
 "get pods") jq '{items: .[2:]}' lost ;;
 "get ds,pods,secrets") echo '{"items": []}' ;;
 "delete --raw") { echo "$3"; cat; } >deleted ;;
+"delete secrets") : >identities ;;
 "create "*) cat >secret ;;
 "label node") echo "${4#*=}" >label ;;
 "annotate secret") jq 'del(.metadata.annotations)' secret >secret.new; mv secret.new secret ;;
@@ -66,12 +68,15 @@ cat >volumes <<'J'
  "spec": {"csi": {"driver": "quorumfs", "volumeHandle": "db", "nodePublishSecretRef": {"namespace": "own", "name": "db"}}}}]}
 J
 expect 1 'install it with --namespace own' q pod setup --namespace other
+echo issued >identities
 q pod setup --namespace own
+test -s identities
 
-say "a disk of another cluster is not touched"
+say "a new CA needs new identities, and a disk of another cluster is not touched"
 rm secret
 : >label
 q pod setup --namespace own
+refute test -s identities
 expect 1 'belongs to another cluster.*delete that Secret' prepare
 rm secret
 prepare
@@ -91,6 +96,9 @@ done
 say "a container restarts with the settings of the first start"
 kill $!
 wait $!
+echo 2 >label
+expect 1 'kubectl label --overwrite node n1 quorumfs/member=1' prepare
+echo 1 >label
 "$QFS" node --config /run/quorumfs/node.conf 2>>"$D/log/member" &
 until_ok 30 q pod ready
 expect 0 /kubernetes/db q volume list -C $C
@@ -135,6 +143,9 @@ say "pods of one node share the exclusive mount"
 start_agent "$QFS"
 expect 0 'grpc-status: 9' csi PublishVolume a $ONE_WRITER other.pem
 refute test -e $A
+mount -o remount,bind,noexec agent
+expect 0 'grpc-status: 9.*noexec.*stateDirectory' csi PublishVolume a $ONE_WRITER db.pem
+mount -o remount,bind,exec agent
 ok PublishVolume a $ONE_WRITER db.pem
 ok PublishVolume a $ONE_WRITER db.pem
 ok PublishVolume b $ONE_WRITER db.pem
