@@ -4,7 +4,8 @@ imagePullSecrets: []
 
 # The Nodes that keep the data. The default is the first three by name. Only the first installation reads this.
 members: []
-# Directories for file data, each on a further disk. Every member must have them all.
+# Directories for file data, each on a further disk. Every member must have them all. To use a replaced disk, create the file
+# DIR/new on its Node. Before you remove an entry, create DIR/retire and wait until `quorumfs status` shows the disk as retired.
 dataDisks: []
 # A number, auto or all. With null, `quorumfs copies` keeps its setting.
 copies: null
@@ -36,6 +37,6 @@ prometheus:
   enabled: false
   labels: {}
 
-# Do not change these after the installation.
+# The data and the program of the mounts, so its filesystem must not have noexec. An upgrade cannot change it.
 stateDirectory: /var/lib/quorumfs-chart
 kubeletDirectory: /var/lib/kubelet

@@ -2,6 +2,12 @@
 {app.kubernetes.io/name: quorumfs, app.kubernetes.io/component: {{ . }}}
 {{- end }}
 
+{{- /* Kubernetes refuses to change a selector, and so an upgrade cannot start the pods on an empty directory. */}}
+{{- define "quorumfs.selector" -}}
+{{- $state := dict "quorumfs/stateDirectory-cannot-change" (sha256sum .state | trunc 16) -}}
+{{ include "quorumfs.labels" .component | fromYaml | merge $state | toJson }}
+{{- end }}
+
 {{- define "quorumfs.image" -}}
 {{ .Values.image | default (print "localhost/quorumfs:" .Chart.AppVersion) | quote }}
 {{- end }}

@@ -7,11 +7,12 @@ metadata:
   namespace: {{ quote .Release.Namespace }}
   labels: {{ include "quorumfs.labels" "agent" }}
 spec:
-  selector: {matchLabels: {{ include "quorumfs.labels" "agent" }}}
+  {{- $selector := include "quorumfs.selector" (dict "component" "agent" "state" .Values.stateDirectory) }}
+  selector: {matchLabels: {{ $selector }}}
   minReadySeconds: 5
   template:
     metadata:
-      labels: {{ include "quorumfs.labels" "agent" }}
+      labels: {{ $selector }}
     spec:
       {{- include "quorumfs.pod" . | nindent 6 }}
       serviceAccountName: quorumfs-agent

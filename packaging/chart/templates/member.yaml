@@ -39,7 +39,7 @@ containers:
     {{- include "quorumfs.memberContainer" . | nindent 4 }}
       - {name: state, mountPath: {{ $state }}}
       {{- range $i, $disk := $v.dataDisks }}
-      - {name: disk-{{ $i }}, mountPath: {{ $disk }}}
+      - {name: disk-{{ $i }}, mountPath: {{ $disk }}, mountPropagation: HostToContainer}
       {{- end }}
   - name: controller
     args:
@@ -74,12 +74,13 @@ metadata:
   labels: {{ include "quorumfs.labels" "member" }}
   annotations: {quorumfs/allow-pause: {{ .Values.allowPause | default false | quote }}}
 spec:
-  selector: {matchLabels: {{ include "quorumfs.labels" "member" }}}
+  {{- $selector := include "quorumfs.selector" (dict "component" "member" "state" .Values.stateDirectory) }}
+  selector: {matchLabels: {{ $selector }}}
   # Kubernetes does not know whether a member may stop, so the controller replaces the pods that lack these annotations.
   updateStrategy: {type: OnDelete}
   template:
     metadata:
-      labels: {{ include "quorumfs.labels" "member" }}
+      labels: {{ $selector }}
       annotations:
         quorumfs/digest: {{ include "quorumfs.memberPod" . | sha256sum | quote }}
         kubectl.kubernetes.io/default-container: member

@@ -14,8 +14,15 @@ spec:
       labels: {{ include "quorumfs.labels" "setup" }}
     spec:
       hostNetwork: true
-      # Unlike the other pods, this one must avoid a Node that is down.
-      tolerations: [{key: node-role.kubernetes.io/control-plane, operator: Exists}]
+      priorityClassName: system-node-critical
+      # Unlike the other pods, this one must avoid a Node that is down. The last two entries match no taint, and keep Kubernetes
+      # from adding its default tolerations for such Nodes.
+      tolerations:
+        - {effect: NoSchedule, operator: Exists}
+        - {key: CriticalAddonsOnly, operator: Exists}
+        - {key: node-role.kubernetes.io/control-plane, operator: Exists}
+        - {key: node.kubernetes.io/not-ready, effect: NoExecute, value: never}
+        - {key: node.kubernetes.io/unreachable, effect: NoExecute, value: never}
       imagePullSecrets: {{ toJson (.Values.imagePullSecrets | default list) }}
       serviceAccountName: quorumfs-setup
       nodeSelector: {kubernetes.io/os: linux}

@@ -31,4 +31,4 @@ mkdir built
 try "n1 n2 n3" rights grow operate prometheus upgrade upgrade_waits delete_pods kill_containers kill_mounts kill_guards drain \
     crash cut_off stop_kubelet reboot shutdown lose_disk reinstall twenty_volumes members data_disks
 try n1 upgrade_pauses claims add_member remove_member reboot
-try "n1 n2" upgrade_pauses
+try "n1 n2" upgrade_pauses move_state
