@@ -102,11 +102,8 @@ void originals__update(struct originals *o, uint64_t off, struct slice data)
 
 void originals__condense(struct originals *o, struct byte_range range, struct slice data)
 {
-    struct omap_iter it = {0};
-    if (o->blocks) omap_seek(&it, o->blocks, slice_str(""));
-    for (; it.valid; omap_next(&it)) store_sum(o, load_be64(omap_iter_key(&it).p) * ORIGINAL_BYTES, bytes_at(&it));
-    omap_free(o->blocks);
-    o->blocks = NULL;
+    originals__begin_drop(o);
+    originals__end_drop(o);
     const uint64_t first = range.off ? originals__block_end(range.off - 1) : 0;
     for (uint64_t at = first; at + ORIGINAL_BYTES <= range.end; at += ORIGINAL_BYTES)
         store_sum(o, at, block_of(data, at - range.off));
@@ -157,10 +154,10 @@ void originals__end_drop(struct originals *o)
     struct omap *old = o->blocks;
     struct omap_iter it;
     if (!old) return;
-    o->blocks = omap_new();
+    o->blocks = NULL;
     for (omap_seek(&it, old, slice_str("")); it.valid; omap_next(&it))
         if (load_u64(omap_iter_value(&it).p) == o->generation)
-            omap_put(o->blocks, omap_iter_key(&it), omap_iter_value(&it));
+            put(&o->blocks, load_be64(omap_iter_key(&it).p), omap_iter_value(&it));
         else
             store_sum(o, load_be64(omap_iter_key(&it).p) * ORIGINAL_BYTES, bytes_at(&it));
     omap_free(old);
