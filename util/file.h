@@ -22,7 +22,8 @@ char *file_first_line(const char *path);
  * its mode. */
 int file_replace(const char *path, struct slice contents, mode_t mode);
 
-/* Prefixes a relative path with the current directory, and resolves no links. The caller frees the result. */
+/* Prefixes a relative path with the current directory, and resolves no links. The path stays relative if
+ * that directory no longer exists. The caller frees the result. */
 char *file_absolute(const char *path);
 /* Creates a directory with `mode`, and its missing parents with `parents`. An existing directory is not an error. */
 int file_make_directories(const char *path, mode_t parents, mode_t mode);

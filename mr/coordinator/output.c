@@ -50,7 +50,8 @@ static int check_parent(const char *path)
 {
     char *full = mr__output_path(path);
     struct stat st;
-    strrchr(full, '/')[1] = 0;
+    char *slash = strrchr(full, '/');
+    *(slash ? slash + 1 : full) = 0;
     int rc = stat(full, &st) < 0 ? -errno : S_ISDIR(st.st_mode) ? 0 : -ENOTDIR;
     free(full);
     return rc;

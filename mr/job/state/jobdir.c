@@ -40,8 +40,10 @@ char *mr__jobdir_path(const char *output, const char *id, struct buf *why)
 {
     char *path = file_absolute(output);
     for (size_t n = strlen(path); n > 1 && path[n - 1] == '/';) path[--n] = 0;
-    char *slash = strrchr(path, '/'), *name = slash + 1, *r = NULL;
-    if (!*output || !*name || strcmp(name, ".") == 0 || strcmp(name, "..") == 0)
+    char *slash = strrchr(path, '/'), *name = slash ? slash + 1 : path, *r = NULL;
+    if (*output && path[0] != '/')
+        buf_printf(why, "the current directory no longer exists; change to another, or give '%s' as an absolute path", output);
+    else if (!*output || !*name || strcmp(name, ".") == 0 || strcmp(name, "..") == 0)
         buf_printf(why, "the output '%s' is not a valid name for a new directory", output);
     else
         *slash = 0, r = str_printf("%s/.%s.mr-%s", path, name, id);

@@ -182,6 +182,13 @@ static void failing_steps(void **state)
     assert_null(mr__jobdir_path("/", "job7", &why));
     assert_null(mr__jobdir_path("", "job7", &why));
     assert_null(mr__jobdir_path(".", "job7", &why));
+    /* The current directory has been removed. */
+    int former = open(".", O_RDONLY | O_DIRECTORY);
+    assert_true(mkdir(in_dir("gone"), 0755) == 0 && chdir(in_dir("gone")) == 0 && rmdir(in_dir("gone")) == 0);
+    assert_null(mr__jobdir_path("out", "job7", &why));
+    assert_true(has_text(&why, "the current directory no longer exists"));
+    assert_int_equal(mr__output_check("out", false, &why), -ENOENT);
+    assert_true(fchdir(former) == 0 && close(former) == 0);
 }
 
 /* ---- answers that get lost ---- */
