@@ -63,6 +63,7 @@ struct change {
     uint64_t now, deadline, leaderless_at, patient_until;
     struct change_action action;
     change_reply_fn *on_reply;
+    struct change_label *labels; /* of the nodes when that action was requested; the id 0 ends the list */
 
     struct forecast_change proposal;
     struct change_removal removal;
@@ -106,10 +107,8 @@ enum step_result change__await_leader(struct change *c);
 const struct node_facts *change__leader(const struct change *c);
 const struct node_facts *change__member(const struct change *c, uint64_t id); /* NULL if it is none */
 const struct node_facts *change__find_member(const struct cluster_facts *f, uint64_t id);
-static inline struct member_words change__label(const struct change *c, uint64_t id)
-{
-    return member_label(c->in->facts, id);
-}
+/* Names a node with its host. Unlike the functions above, it also works in a change_reply_fn. */
+struct member_words change__label(const struct change *c, uint64_t id);
 bool change__is_voter(const struct change *c, uint64_t id);
 const struct node_facts *change__other_learner(const struct change *c, uint64_t own); /* that follows the leader */
 
