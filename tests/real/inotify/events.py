@@ -493,16 +493,17 @@ class Transparency(Watched):
         self.remount("rw")
         others, trace = set(os.listdir(f"/proc/{self.pid()}/task")), WORK / "evictions"
         remove_cached("first")
-        thread = min(wait_until(notifiers))
+        wait_until(lambda: len(notifiers()) > 1)  # The first busy thread starts a spare one.
+        threads = notifiers()
         trace.touch()
-        tracer = self.start("strace", "-o", trace, "-e", "inject=writev:delay_enter=600s", "-p", thread)
-        wait_until(trace.read_text)
+        tracer = self.start("strace", "-o", trace, "-e", "inject=writev:delay_enter=600s", "-p", ",".join(threads))
+        wait_until(lambda: all(thread in trace.read_text() for thread in threads))
         remove_cached("f")
         wait_until(lambda: "writev" in trace.read_text())
         fd = self.open("f", os.O_CREAT | os.O_EXCL | os.O_WRONLY)
         tracer.kill()
         tracer.wait()
-        wait_until(lambda: "State:\tS" in Path(f"/proc/{thread}/status").read_text())
+        wait_until(lambda: all("State:\tS" in Path(f"/proc/{thread}/status").read_text() for thread in threads))
         self.assertEqual(os.readlink(f"/proc/self/fd/{fd}"), str(self.top / "f"))
 
     def test_a_lock_file_that_two_mounts_take_in_turn_keeps_its_name(self):
