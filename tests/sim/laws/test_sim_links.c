@@ -334,7 +334,7 @@ static void a_slow_follower_is_named_and_not_counted(void **state)
             assert_true(reports(PROBLEM_NODE_CATCHING_UP, "node 3"));
             sim_sleep(cluster, 1000);
         }
-        expect_note("node 3 needs about");
+        expect_note("node 3 (server3) needs about");
         return;
     }
     sim_server_end(cluster, 1, SIM_POWER_CUT);
@@ -528,7 +528,7 @@ static void reads_avoid_a_slow_disk(void **state)
         sim_disk_slow_reads(cluster->servers[host].disk, 200 * NS_PER_MS);
         struct client *c = start(host, read, 2);
         assert_in_range(speed(c, 5), 80, 110);
-        expect_note(host ? "node 2 reads slowly" : "node 1 reads slowly");
+        expect_note(host ? "node 2 (server2) reads slowly" : "node 1 (server1) reads slowly");
         sim_disk_slow_reads(cluster->servers[host].disk, 10 * NS_PER_MS);
         sim_sleep(cluster, 3000);
         assert_true(speed(c, 1) > 150);
