@@ -150,7 +150,7 @@ q volume delete /moved
 expect 0 "remove the directory and use --replace --from 'volume'" q undelete /moved
 snap plain
 rm -r "$M/moved"
-expect 0 "without limits; see .quorumfs volume set" q undelete --replace --from volume /moved
+expect 0 "without limits; .quorumfs volume set. restores those" q undelete --replace --from volume /moved
 q volume set /moved --files 1
 expect 1 "quota exceeded" touch "$M/moved/"{g,h}
 expect 0 /moved q volume list
