@@ -384,6 +384,8 @@ static bool needed(const struct log *log, const struct seg *s)
 {
     const struct image *im = raft__image_newest(log);
     if (!log->gc.ready || !s->sealed || s->npieces || s->readers || s->pins || s->slot == log->gc.victim) return true;
+    /* If the rest of the scan finds newer writes, their history may need what this one does not. */
+    if (s->store && s->store->trusted && raft__store_may_be_forked(s->store)) return true;
     if (s->kind == PAGE_PAYLOAD) return s->unscanned;
     if (s->orphan) return !log->meta.exists || log->meta.rewrites > 0;     /* the finding is on disk first */
     return !im || s->no >= im->scan_seg;

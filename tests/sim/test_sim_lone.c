@@ -2,6 +2,7 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include <cmocka.h>
@@ -546,9 +547,24 @@ static void an_older_data_directory_is_refused(uint64_t seed)
     finish_with_newest(newest);
 }
 
+static void follow_last_segment(void *next, const char *name, uint64_t size)
+{
+    struct disk_io *io = next;
+    if (strncmp(name, "pay-", 4) != 0 || strcmp(name, io->name) < 0) return;
+    snprintf(io->name, sizeof io->name, "pay-%016llx", strtoull(name + 4, NULL, 16) + 1);
+    io->n = (uint32_t)size;
+}
+
+/* The scan begins with a segment that the older data directory does not need. */
 static void a_newer_store_that_is_mounted_late_keeps_its_data(uint64_t seed)
 {
     struct sim_disk *older = outlive_a_backup(seed), *newest = server->disk;
+    struct sim_disk *store = server->stores->disks[0];
+    struct disk_io unused = {.op = DISK_ALLOC};
+    assert_int_equal(disk_list(sim_disk_door(store), follow_last_segment, &unused), 0);
+    assert_int_equal(sim_disk_run(store, &unused), 0);
+    const uint64_t files = sim_disk_files(store);
+    sim_disk_slow_reads(store, 100 * NS_PER_MS);
     use_disk(older);
     server->stores->places[0].mounted = NULL;
     start();
@@ -556,8 +572,9 @@ static void a_newer_store_that_is_mounted_late_keeps_its_data(uint64_t seed)
     sim_sleep(cluster, SETTLE_MS);
     sim_server_end(cluster, 0, SIM_POWER_CUT);
     start();
-    server->stores->places[0].mounted = server->stores->disks[0];
+    server->stores->places[0].mounted = store;
     sim_sleep(cluster, 3 * (uint64_t)SETTLE_MS);
+    assert_int_equal(sim_disk_files(store), files);
     const struct log_disk *disks;
     assert_int_equal(log_disks(server->node->log, &disks), 2);
     assert_non_null(strstr(disks[1].note, "newer writes than the data directory"));

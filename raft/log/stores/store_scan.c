@@ -117,6 +117,7 @@ static void scan_ended(struct store_dir *d)
     struct store *store = d->store;
     raft__pages_free(&d->mem);
     raft__stores_changed(d->log);
+    if (store->horizon) raft__store_touch(d->log, store); /* It has kept its unused segments during the scan. */
     if (store->unscanned || !store->adopted) return;
     store->adopted = false;
     raft__store_list_change(d->log, store);

@@ -81,6 +81,9 @@ done
 
 for newer in tuesday thursday; do
     say "the data disk from $newer is mounted after the older data directory has run"
+    # The scan meets this unused segment before any newer data.
+    last=$(find $newer/store -name 'pay-*' | sort | tail -1)
+    truncate -r "$last" "$newer/store/$(printf pay-%016x $((0x${last##*-} + 1)))"
     restore monday $newer
     mv "$store" slow/away
     start missing
