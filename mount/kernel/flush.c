@@ -24,7 +24,7 @@ static int sync_files(const void *mount)
     for (struct reader in = reader_of(buf_slice(&s->descriptors)); reader_left(&in);)
         sync_file_range((int)get_u32(&in), 0, 0, SYNC_FILE_RANGE_WRITE);
     for (struct reader in = reader_of(buf_slice(&s->descriptors)); reader_left(&in);)
-        if (sync_file_range((int)get_u32(&in), 0, 0, SYNC_FILE_RANGE_WRITE_AND_WAIT) != 0) err = -errno;
+        if (!mount__write_pages(m, (int)get_u32(&in))) err = -EIO;
     if (err || !s->syncs_left) return err;
     const int root = inspector__open_in(m->point, m->device, FUSE_ROOT_ID, &(bool){false});
     if (root < 0) return root;
@@ -62,31 +62,22 @@ static void begin(struct mount *m, struct flushes *all)
     list_for_each(l, &m->locks.mappings->writable)
     {
         struct mapping *f = container_of(l, struct mapping, writable);
-        f->is_synced = f->descriptor >= 0;
+        f->is_synced = f->descriptor >= 0 && mapping_is_drained(m, f);
         if (f->is_synced) put_u32(&s->descriptors, (uint32_t)f->descriptor);
         if (f->is_synced || !mapping_may_be_dirty(f)) continue;
         if (is_spared(m, f)) s->syncs_left = 1;
         others++;
     }
-    if (others > FEW_FILES && (s->is_timed || m->kernel.syncfs_waits))
-        s->syncs_left = FEW_FILES + others / QUIET_REQUESTS;
+    if (others > FEW_FILES && s->is_timed) s->syncs_left = FEW_FILES + others / QUIET_REQUESTS;
 }
 
-/* syncfs(2) does not wait for the page writes that the kernel holds back while a file is being changed. */
 static void sweep_rest(struct mount *m, struct flush *s)
 {
-    list_for_each(l, &m->active)
-    {
-        const struct kv_op *op = &container_of(l, struct request, link)->call.op;
-        struct mapping *f = op->code == KV_SETATTR ? mount__mapping_find(m, op->ino) : NULL;
-        if (f) f->is_active = true;
-    }
     list_for_each(l, &m->locks.mappings->writable)
     {
         struct mapping *f = container_of(l, struct mapping, writable);
-        const bool is_written = f->is_synced ? !s->has_failed : s->is_quiet && m->kernel.syncfs_waits && !f->is_active;
-        if (!mapping_may_be_dirty(f) || (is_written && !kept_bytes(m->kept, f->ino))) continue;
-        if ((s->is_timed && s->is_quiet) || is_spared(m, f))
+        if (!mapping_may_be_dirty(f) || (f->is_synced && !s->has_failed && !kept_bytes(m->kept, f->ino))) continue;
+        if (s->is_quiet || is_spared(m, f))
             s->releases = 0;
         else
             mount__sweep(m, f, SWEEP_WRITE);

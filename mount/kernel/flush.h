@@ -3,12 +3,12 @@
  * The kernel does not say which files are dirty. Each candidate gets a sweep (sweep.h), unless one of these covers it.
  * Neither costs a request for an unchanged file:
  *
- *  - sync_file_range(2) on the descriptor that an earlier sweep has kept.
+ *  - mount__write_pages() on the descriptor that an earlier sweep has kept.
  *  - With many other files, one syncfs(2). It skips files while the connection is congested, so it is repeated until
  *    the mount has seen too few requests for that.
  *
- * From Linux 6.16, syncfs(2) does not wait for a page that another thread has marked clean but not yet queued, and no
- * request reveals that page. It then serves only the timed flush after a delegated unlock, which proves nothing. */
+ * syncfs(2) does not wait for a write that another thread has yet to queue or is holding back, and no request reveals
+ * that write. It therefore serves only the timed flush after a delegated unlock, which then proves nothing. */
 #ifndef QFS_MOUNT_KERNEL_FLUSH_H
 #define QFS_MOUNT_KERNEL_FLUSH_H
 

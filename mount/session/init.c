@@ -15,7 +15,7 @@
 #define INIT_HAS_EXPIRE_ONLY      (UINT64_C(1) << 35) /* Debian's Linux 6.1 has it too. */
 #define INIT_DIRECT_IO_ALLOW_MMAP (UINT64_C(1) << 36) /* Linux 6.6 */
 #define PARALLEL_PROTOCOL_MINOR   40u                 /* Linux 6.9 */
-#define LAX_SYNC_PROTOCOL_MINOR   44u                 /* Linux 6.16; stable releases have the change of 7.0. */
+#define NO_COPY_PROTOCOL_MINOR    44u                 /* Linux 6.16 */
 #define PRUNE_PROTOCOL_MINOR      45u                 /* Linux 6.18 */
 #define REQUEST_WAIT_MS           10000
 #define READAHEAD_KIB             1024u
@@ -69,7 +69,7 @@ static int read_offer(struct mount *m, struct slice request, uint64_t *offered)
     m->kernel = (struct kernel_features){.direct_mmap = *offered & INIT_DIRECT_IO_ALLOW_MMAP,
                                          .parallel_writes = init.minor >= PARALLEL_PROTOCOL_MINOR,
                                          .can_expire = *offered & INIT_HAS_EXPIRE_ONLY,
-                                         .syncfs_waits = init.minor < LAX_SYNC_PROTOCOL_MINOR,
+                                         .copies_pages = init.minor < NO_COPY_PROTOCOL_MINOR,
                                          .can_prune = init.minor >= PRUNE_PROTOCOL_MINOR};
     if (init.flags & FUSE_AUTO_INVAL_DATA) return 0;
     fuse_log(FUSE_LOG_ERR, "this kernel lacks FUSE_AUTO_INVAL_DATA; upgrade it\n");

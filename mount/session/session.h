@@ -13,7 +13,7 @@ struct kernel_features {
     bool parallel_writes; /* Parallel direct writes are safe beside a shared mapping. */
     bool can_expire;      /* FUSE_EXPIRE_ONLY */
     bool can_prune;       /* FUSE_NOTIFY_PRUNE */
-    bool syncfs_waits;    /* for the page writes that other threads have begun */
+    bool copies_pages;    /* for writing them, so that a page is clean before its write has ended */
     bool statx;           /* the request that is being dispatched arrived as STATX */
 };
 

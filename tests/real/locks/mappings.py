@@ -969,7 +969,7 @@ class WholeMount(MappingTest):
 
 
 class KeptDescriptors(MappingTest):
-    """From Linux 6.16, the first mount keeps a descriptor of a mapped file once a lock has moved a few times."""
+    """The first mount keeps a descriptor of a mapped file once a lock has moved a few times."""
 
     def setUp(self):
         super().setUp()
@@ -993,7 +993,7 @@ class KeptDescriptors(MappingTest):
             self.writer.call(load, 0, 1)
             for holder in self.holders:
                 holder.call(take_exclusive_lock, holder.fd)
-            return self.is_kept() or tuple(map(int, re.findall(r"\d+", os.uname().release)[:2])) < (6, 16)
+            return self.is_kept()
 
         until(move_idle_lock)
 

@@ -2,6 +2,7 @@
  */
 #include "helper.h"
 
+#include <limits.h>
 #include <sched.h>
 #include <sys/file.h>
 #include <sys/mman.h>
@@ -351,7 +352,7 @@ static void lock_beside_idle_mappings(const char *lock_name)
     lock(&a, F_WRLCK, WHOLE);
 }
 
-static bool syncfs_waits(void)
+static bool copies_pages(void)
 {
     struct utsname host;
     ok(uname(&host));
@@ -366,10 +367,10 @@ static void test_release_finds_the_dirty_one_among_many_mappings(void **state)
     pass_on(F_UNLCK);
     ok(mincore((void *)idle[0].page, PAGE, &is_loaded));
     for (unsigned i = 0; i < 8; i++) unmap(&idle[i]);
-    if (!syncfs_waits()) assert_false(is_loaded & 1);
+    if (!copies_pages()) assert_false(is_loaded & 1);
 }
 
-/* The program has no descriptor left, so the mount opens the file, and from Linux 6.16 on keeps it open. */
+/* The program has no descriptor left, so the mount opens the file and keeps it open. */
 static void test_releases_write_a_large_mapping_without_dropping_it(void **state)
 {
     const size_t size = 1 << 20;
@@ -394,6 +395,67 @@ static void test_releases_write_a_large_mapping_without_dropping_it(void **state
         lock(&a, F_WRLCK, WHOLE);
     }
     ok(munmap((void *)all, size));
+}
+
+static void keep_descriptors(void)
+{
+    for (unsigned turn = 0; turn < 3; turn++) {
+        assert_int_equal(a.page[0], '.');
+        lock(&a, F_UNLCK, WHOLE);
+        lock(&b, F_WRLCK, WHOLE);
+        lock(&b, F_UNLCK, WHOLE);
+        lock(&a, F_WRLCK, WHOLE);
+    }
+}
+
+static void *extend_file(void *unused) { return ftruncate(a.fd, (off_t)2 * PAGE) == 0 ? NULL : &a; }
+
+static void *take_lock(void *is_granted)
+{
+    *(_Atomic bool *)is_granted = fcntl(b.lock_fd, F_SETLKW, &(struct flock){.l_type = F_WRLCK}) == 0;
+    return NULL;
+}
+
+/* The truncation stands for a thread that stalls in close(2). During both, the kernel sends no page write. */
+static void test_release_waits_for_a_write_that_the_kernel_holds_back(void **state)
+{
+    pthread_t truncator, locker;
+    _Atomic bool is_granted = false;
+    void *failure;
+    lock_beside_idle_mappings("held");
+    keep_descriptors();
+    assert_int_equal(a.page[0], '.');
+    standin_hold(s, 0, KV_SETATTR, true);
+    assert_int_equal(pthread_create(&truncator, NULL, extend_file, NULL), 0);
+    standin_await_held(s, 1);
+    const uint64_t writes = standin_count(s, 0, KV_WRITE);
+    a.page[0] = 'a';
+    lock(&a, F_UNLCK, WHOLE);
+    assert_int_equal(pthread_create(&locker, NULL, take_lock, &is_granted), 0);
+    usleep(200000);
+    const bool was_early = is_granted, was_held_back = standin_count(s, 0, KV_WRITE) == writes;
+    standin_hold(s, 0, KV_SETATTR, false);
+    assert_int_equal(pthread_join(truncator, &failure), 0);
+    assert_int_equal(pthread_join(locker, NULL), 0);
+    const char seen = b.page[0];
+    for (unsigned i = 0; i < 8; i++) unmap(&idle[i]);
+    assert_true(was_held_back && is_granted && !failure);
+    assert_false(was_early);
+    assert_int_equal(seen, 'a');
+}
+
+/* The caller holds the inode lock of the dirty file while it waits. */
+static void test_removing_a_mapped_lock_file_writes_its_pages_back(void **state)
+{
+    char link[32], path[PATH_MAX] = {0}, byte = 0;
+    snprintf(link, sizeof link, "/proc/self/fd/%d", a.fd);
+    ok(readlink(link, path, sizeof path - 1));
+    lock(&a, F_WRLCK, WHOLE);
+    keep_descriptors();
+    a.page[0] = 'a';
+    ok(unlink(path));
+    assert_int_equal(pread(b.fd, &byte, 1, 0), 1);
+    assert_int_equal(byte, 'a');
 }
 
 static char first_byte(int fd)
@@ -479,7 +541,6 @@ static void test_lost_delegation_discards_stores_under_a_shared_lock(void **stat
 /* The last store stands for a page that a stalled thread has yet to queue, which looks the same to the mount. */
 static void test_lost_delegation_discards_what_a_timed_syncfs_has_missed(void **state)
 {
-    if (syncfs_waits()) return;
     lock_beside_idle_mappings("stalled");
     idle[0].page[0] = '1';
     lock(&a, F_UNLCK, WHOLE);
@@ -531,6 +592,8 @@ int main(void)
         mapped_test(test_cached_write_survives_a_reload_before_its_request),
         mapped_test(test_release_finds_the_dirty_one_among_many_mappings),
         mapped_test(test_releases_write_a_large_mapping_without_dropping_it),
+        mapped_test(test_release_waits_for_a_write_that_the_kernel_holds_back),
+        mapped_test(test_removing_a_mapped_lock_file_writes_its_pages_back),
         mapped_test(test_stores_follow_an_unlock_among_many_mappings),
         mapped_test(test_lost_delegation_discards_what_a_timed_syncfs_has_missed),
         mapped_test(test_lost_delegation_spares_a_clean_mapping),
