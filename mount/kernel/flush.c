@@ -20,12 +20,11 @@ static int sync_files(const void *mount)
 {
     const struct mount *m = mount;
     const struct flush *s = &flushes_of(m)->running;
-    int err = 0;
     for (struct reader in = reader_of(buf_slice(&s->descriptors)); reader_left(&in);)
         sync_file_range((int)get_u32(&in), 0, 0, SYNC_FILE_RANGE_WRITE);
     for (struct reader in = reader_of(buf_slice(&s->descriptors)); reader_left(&in);)
-        if (!mount__write_pages(m, (int)get_u32(&in))) err = -EIO;
-    if (err || !s->syncs_left) return err;
+        if (!mount__write_pages(m, (int)get_u32(&in))) return -EIO;
+    if (!s->syncs_left) return 0;
     const int root = inspector__open_in(m->point, m->device, FUSE_ROOT_ID, &(bool){false});
     if (root < 0) return root;
     syncfs(root);

@@ -103,7 +103,9 @@ struct notice {
     void (*then)(void *arg);                                    /* of mount__order_notify() */
     void (*done)(struct mount *m, const struct notice *notice); /* or NULL */
     int status;
-    bool timed_out; /* It has stopped waiting for another thread. */
+    bool timed_out;       /* It has stopped waiting for another thread. */
+    _Atomic pid_t thread; /* that delivers it, or 0 while it is queued */
+    uint64_t run_time;    /* of that thread, when its request last looked */
 };
 
 struct guard {

@@ -108,6 +108,7 @@ static bool stop_read_ahead(int fd)
 static void deliver(struct notifier *t, struct notice *n)
 {
     int device = t->guard.device;
+    n->thread = gettid();
     if (n->name[0]) n->status = invalidate_name(device, n->id, n->name, 0);
     if (n->expire.n) n->status = expire_names(device, n);
     if (n->prune) n->status = prune(device, n);

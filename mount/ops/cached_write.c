@@ -1,11 +1,12 @@
 /* cached_write.c - see cached_write.h. */
 #include "mount/ops/cached_write.h"
 
+#include "mount/caller/thread.h"
 #include "mount/kernel/mapped.h"
 #include "mount/kernel/mappings.h"
 
 #define READS_MAX    1024U /* After so many, all pages count as read. */
-#define DROP_WAIT_NS (100 * NS_PER_MS)
+#define DROP_POLL_NS (50 * NS_PER_MS)
 
 /* A caller in another PID namespace has the id 0. */
 static uint64_t writer_of(fuse_req_t req) { return (uint64_t)fuse_req_ctx(req)->pid + 1; }
@@ -60,11 +61,34 @@ static void on_dropped(struct request *r)
     r->overwrite.resume(r);
 }
 
+/* The write of the file's last page ends before its padding, so adjacent requests count too. */
+static bool has_page_requests(const struct mount *m, const struct notice *drop)
+{
+    list_for_each(link, &m->active)
+    {
+        const struct request *r = container_of(link, struct request, link);
+        if (r->node != drop->node || !(r->fi.writepage || (r->call.op.code == KV_READ && !r->direct))) continue;
+        if (r->off + r->size >= drop->off && r->off < drop->off + drop->len) return true;
+    }
+    return false;
+}
+
+/* Whether the drop has made no progress since the previous call, although it waits for no processor and no request. */
+static bool is_stuck(const struct mount *m, struct notice *drop)
+{
+    const pid_t thread = drop->thread;
+    if (!thread) return m->notifier.under > NOTIFIERS_MAX; /* All threads may be waiting for the writer's page. */
+    const uint64_t before = drop->run_time;
+    drop->run_time = thread__run_time(thread);
+    return drop->run_time == before && thread__state(thread) != THREAD_RUNNABLE && !has_page_requests(m, drop);
+}
+
 /* If the last page was dropped again before the copy, the writer keeps it locked until the reply, and it needs no drop.
- * The mount cannot tell that from a slow drop, so the next lock drops all pages. */
-static void stop_waiting(struct timer *timer)
+ * A drop that is merely slow must end first, or the writer would see old bytes and lose its next store to them. */
+static void review_drop(struct timer *timer)
 {
     struct request *r = timer->arg;
+    if (!is_stuck(r->m, r->notice)) return clock_arm(r->m->clock, timer, clock_now(r->m->clock) + DROP_POLL_NS);
     r->notice->request = NULL;
     r->ordering.phase = ORDER_NONE;
     r->m->stats.timer_waits++;
@@ -80,7 +104,7 @@ void mount__cached_write_finish(struct request *r, void (*resume)(struct request
     if (reloaded.off == reloaded.end) return resume(r);
     r->direct = true;
     r->overwrite.resume = resume;
-    r->delay.timer = (struct timer){.fire = stop_waiting, .arg = r};
-    clock_arm(r->m->clock, &r->delay.timer, clock_now(r->m->clock) + DROP_WAIT_NS);
+    r->delay.timer = (struct timer){.fire = review_drop, .arg = r};
+    clock_arm(r->m->clock, &r->delay.timer, clock_now(r->m->clock) + DROP_POLL_NS);
     mount__refresh_range(r, reloaded.off, reloaded.end - reloaded.off, on_dropped);
 }

@@ -305,9 +305,12 @@ static void reload_during_commit(bool delays_read)
     assert_int_equal(pthread_create(&reader, NULL, load_first_page, NULL), 0);
     assert_true(eventually(standin_count(s, 0, KV_READ) > reads));
     standin_hold(s, 0, KV_WRITE, false);
-    await_cached_write(&w);
+    if (delays_read) usleep(300000); /* The drop waits for the read, and the write must wait for the drop. */
+    const bool was_early = delays_read && pthread_tryjoin_np(w.thread, NULL) == 0;
     standin_hold_reply(s, 0, KV_READ, false);
     assert_int_equal(pthread_join(reader, NULL), 0);
+    assert_false(was_early);
+    await_cached_write(&w);
     expect_cached_write(&w);
 }
 
@@ -333,6 +336,30 @@ static void test_cached_write_survives_a_reload_before_its_request(void **state)
     await_cached_write(&w);
     ok(munmap((void *)source, sizeof contents));
     ok(close(fd));
+    expect_cached_write(&w);
+}
+
+/* The page is read after the write has begun, but is gone at the copy, so the writer keeps it locked. */
+static void test_cached_write_does_not_wait_for_its_own_page(void **state)
+{
+    unsigned char is_loaded;
+    put("unread", "w", 1);
+    const int fd = open(on(1, "unread"), O_RDONLY);
+    struct cached_write w = {.data = mmap(NULL, 1, PROT_READ, MAP_SHARED, fd, 0), .size = 1};
+    assert_true(w.data != MAP_FAILED);
+    standin_hold(s, 1, KV_READ, true);
+    start_cached_write(&w);
+    for (unsigned drops = 0; drops < 2; drops++) {
+        assert_int_equal(a.page[0], '.');
+        ok(madvise((void *)a.page, PAGE, MADV_DONTNEED));
+        assert_int_equal(posix_fadvise(a.fd, 0, 0, POSIX_FADV_DONTNEED), 0);
+    }
+    ok(mincore((void *)a.page, PAGE, &is_loaded));
+    standin_hold(s, 1, KV_READ, false);
+    await_cached_write(&w);
+    ok(munmap((void *)w.data, 1));
+    ok(close(fd));
+    assert_false(is_loaded & 1);
     expect_cached_write(&w);
 }
 
@@ -410,8 +437,9 @@ static void keep_descriptors(void)
 
 static void *extend_file(void *unused) { return ftruncate(a.fd, (off_t)2 * PAGE) == 0 ? NULL : &a; }
 
-static void *take_lock(void *is_granted)
+static void *move_lock(void *is_granted)
 {
+    if (fcntl(a.lock_fd, F_SETLK, &(struct flock){.l_type = F_UNLCK}) != 0) return NULL;
     *(_Atomic bool *)is_granted = fcntl(b.lock_fd, F_SETLKW, &(struct flock){.l_type = F_WRLCK}) == 0;
     return NULL;
 }
@@ -430,8 +458,7 @@ static void test_release_waits_for_a_write_that_the_kernel_holds_back(void **sta
     standin_await_held(s, 1);
     const uint64_t writes = standin_count(s, 0, KV_WRITE);
     a.page[0] = 'a';
-    lock(&a, F_UNLCK, WHOLE);
-    assert_int_equal(pthread_create(&locker, NULL, take_lock, &is_granted), 0);
+    assert_int_equal(pthread_create(&locker, NULL, move_lock, &is_granted), 0);
     usleep(200000);
     const bool was_early = is_granted, was_held_back = standin_count(s, 0, KV_WRITE) == writes;
     standin_hold(s, 0, KV_SETATTR, false);
@@ -590,6 +617,7 @@ int main(void)
         mapped_test(test_cached_write_survives_a_reload_before_its_commit),
         mapped_test(test_cached_write_survives_a_reload_across_its_commit),
         mapped_test(test_cached_write_survives_a_reload_before_its_request),
+        mapped_test(test_cached_write_does_not_wait_for_its_own_page),
         mapped_test(test_release_finds_the_dirty_one_among_many_mappings),
         mapped_test(test_releases_write_a_large_mapping_without_dropping_it),
         mapped_test(test_release_waits_for_a_write_that_the_kernel_holds_back),
