@@ -3,28 +3,6 @@
 
 #include "base/format.h"
 
-struct change_label {
-    uint64_t id;
-    struct member_words words;
-};
-
-static void remember_labels(struct change *c)
-{
-    free(c->labels);
-    struct change_label *label = c->labels = xcalloc(c->in->facts->n + 1, sizeof *c->labels);
-    change__each_node(n, c)
-    {
-        if (n->member.id) *label++ = (struct change_label){n->member.id, change__label(c, n->member.id)};
-    }
-}
-
-struct member_words change__label(const struct change *c, uint64_t id)
-{
-    for (const struct change_label *label = c->labels; !c->in && label && label->id; label++)
-        if (label->id == id) return label->words;
-    return member_label(c->in ? c->in->facts : NULL, id);
-}
-
 static void go_to(struct change *c, change_step_fn *const *step)
 {
     c->step = *step ? step : NULL;
@@ -83,7 +61,7 @@ struct change_action change_step(struct change *c, const struct change_input *in
         check(result == STEP_PENDING || !c->on_reply);
         advance(c, result);
     }
-    if (c->on_reply) remember_labels(c);
+    if (c->on_reply) change__remember_labels(c);
     c->in = NULL;
     return c->action;
 }

@@ -111,6 +111,28 @@ const struct node_facts *change__leader(const struct change *c)
     return &c->in->facts->nodes[c->in->facts->leader];
 }
 
+struct change_label {
+    uint64_t id;
+    struct member_words words;
+};
+
+void change__remember_labels(struct change *c)
+{
+    free(c->labels);
+    struct change_label *label = c->labels = xcalloc(c->in->facts->n + 1, sizeof *c->labels);
+    change__each_node(n, c)
+    {
+        if (n->member.id) *label++ = (struct change_label){n->member.id, change__label(c, n->member.id)};
+    }
+}
+
+struct member_words change__label(const struct change *c, uint64_t id)
+{
+    for (const struct change_label *label = c->labels; !c->in && label && label->id; label++)
+        if (label->id == id) return label->words;
+    return member_label(c->in ? c->in->facts : NULL, id);
+}
+
 bool change__is_voter(const struct change *c, uint64_t id)
 {
     const struct node_facts *n = change__member(c, id);

@@ -109,6 +109,7 @@ const struct node_facts *change__member(const struct change *c, uint64_t id); /*
 const struct node_facts *change__find_member(const struct cluster_facts *f, uint64_t id);
 /* Names a node with its host. Unlike the functions above, it also works in a change_reply_fn. */
 struct member_words change__label(const struct change *c, uint64_t id);
+void change__remember_labels(struct change *c); /* for the reply to the requested action */
 bool change__is_voter(const struct change *c, uint64_t id);
 const struct node_facts *change__other_learner(const struct change *c, uint64_t own); /* that follows the leader */
 
