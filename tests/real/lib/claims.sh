@@ -16,16 +16,19 @@ PATH=$WORK/bin:$PATH
 
 provision() { q provisioner "$M/claims" --once "$@"; }
 
+# add_claim NAME UID ACCESS_MODE
+add_claim() {
+    kubectl - create -f - <<J
+{"kind": "PersistentVolumeClaim",
+ "metadata": {"name": "$1", "uid": "$2", "namespace": "shop",
+              "annotations": {"volume.kubernetes.io/storage-provisioner": "quorumfs/volumes"}},
+ "spec": {"accessModes": ["$3"], "storageClassName": "quorumfs", "resources": {"requests": {"storage": "1Mi"}}}}
+J
+}
+
 add_claims() {
     local name
-    for name in "$@"; do
-        kubectl - create -f - <<J
-{"kind": "PersistentVolumeClaim",
- "metadata": {"name": "$name", "uid": "$name", "namespace": "shop",
-              "annotations": {"volume.kubernetes.io/storage-provisioner": "quorumfs/volumes"}},
- "spec": {"accessModes": ["ReadWriteOnce"], "storageClassName": "quorumfs", "resources": {"requests": {"storage": "1Mi"}}}}
-J
-    done
+    for name in "$@"; do add_claim "$name" "$name" ReadWriteOnce; done
 }
 
 # write_sparse FILE skips the last three bytes of each KiB.

@@ -86,12 +86,7 @@ q volume import <document
 settings | diff before -
 
 say "the claim returns with another uid, and gets its files"
-kubectl - create -f - <<J
-{"kind": "PersistentVolumeClaim",
- "metadata": {"name": "orders", "uid": "new", "namespace": "shop",
-              "annotations": {"volume.kubernetes.io/storage-provisioner": "quorumfs/volumes"}},
- "spec": {"accessModes": ["ReadWriteMany"], "storageClassName": "quorumfs", "resources": {"requests": {"storage": "1Mi"}}}}
-J
+add_claim orders new ReadWriteMany
 provision
 provision
 expect 0 '^row$' cat "$(jq -r '.pv[] | select(.spec.claimRef.uid == "new") | .spec.local.path' kubernetes.json)/table"
