@@ -178,6 +178,12 @@ static const struct {
              "ssd-cache"},
     {"parity", "after columns dry-run cluster dir timeout json"},
     /* 0.12.0 */
+    {"init", "address mount writeback dir data store remove-store http mount-options no-mount standby via rate max-lag "
+             "skip-damaged adopt compression zone"},
+    {"join", "address mount writeback dir witness data store remove-store http mount-options no-mount zone"},
+    {"member", "dir cluster timeout learner json revoke force cancel dry-run wait zone"},
+    {"volume", "size files json cluster timeout no-snapshots dir no-user-quotas retained user-quotas absolute "
+               "no-limits no-scheduled-snapshots scheduled-snapshots"},
     {"pod", "node namespace state members copies compression keep-deleted kubelet cache"},
 };
 
