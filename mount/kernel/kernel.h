@@ -11,7 +11,7 @@
 #include "mount/kernel/overwritten.h"
 #include "mount/kernel/pages.h"
 #include "mount/kernel/permissions.h"
-#include "mount/kernel/readers.h"
+#include "mount/caller/readers.h"
 #include "mount/mount.h"
 
 struct request;

@@ -3,8 +3,8 @@
  * Such a read takes a page first and the file's size afterwards. If the page is dropped and the size is raised in
  * between, the reader copies the old page's padding. That is likely for a thread that has just filled the page, because
  * the drop waits for it. The size is therefore raised only after each reader has slept or used CPU time. */
-#ifndef QFS_MOUNT_KERNEL_READERS_H
-#define QFS_MOUNT_KERNEL_READERS_H
+#ifndef QFS_MOUNT_CALLER_READERS_H
+#define QFS_MOUNT_CALLER_READERS_H
 
 #include <stdatomic.h>
 #include <sys/types.h>

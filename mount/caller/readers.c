@@ -1,5 +1,5 @@
 /* readers.c - see readers.h. */
-#include "mount/kernel/readers.h"
+#include "mount/caller/readers.h"
 
 #include <unistd.h>
 
