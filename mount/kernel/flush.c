@@ -25,7 +25,7 @@ static int sync_files(const void *mount)
     for (struct reader in = reader_of(buf_slice(&s->descriptors)); reader_left(&in);)
         if (!mount__write_pages(m, (int)get_u32(&in))) return -EIO;
     if (!s->syncs_left) return 0;
-    const int root = inspector__open_in(m->point, m->device, FUSE_ROOT_ID, &(bool){false});
+    const int root = inspector__open_in(m->point, m->device, FUSE_ROOT_ID, O_RDONLY, &(bool){false});
     if (root < 0) return root;
     syncfs(root);
     return close(root);

@@ -19,6 +19,7 @@ from process import KINDS, READ, UNLOCK, WRITE, Process, kill_all, listing, lock
 
 FIRST, SECOND = os.environ["FIRST"], os.environ["SECOND"]
 PAGE = mmap.PAGESIZE
+COPIES_PAGES = tuple(map(int, re.findall(r"\d+", os.uname().release)[:2])) < (6, 16)
 views = []
 
 
@@ -169,7 +170,8 @@ def read_all_pages():
 
 
 def take_kernel_lease(fd):
-    signal.signal(signal.SIGIO, signal.SIG_IGN)
+    """Breaking it kills the process."""
+    signal.signal(signal.SIGIO, signal.SIG_DFL)
     fcntl.fcntl(fd, fcntl.F_SETLEASE, fcntl.F_WRLCK)
 
 
@@ -1004,13 +1006,20 @@ class KeptDescriptors(MappingTest):
         self.writer.kill()
         until(lambda: self.is_kept() is False)
 
-    def test_a_lock_does_not_wait_for_a_kernel_lease(self):
-        # A blocking open would return only after the kernel's timeout, which leaves an active read lease.
-        self.writer.call(take_kernel_lease, self.writer.fd)
+    def move_lock_beside_kernel_lease(self) -> None:
+        self.assertIsNone(self.writer.call(take_kernel_lease, self.writer.fd))
         for _ in range(5):
             self.move_lock()
-            state = self.writer.call(kernel_lease_state, self.writer.fd)
-            self.assertIn(state, [("ACTIVE", "WRITE"), ("BREAKING", "READ")])
+            self.assertEqual(self.writer.call(kernel_lease_state, self.writer.fd), ("ACTIVE", "WRITE"))
+
+    def test_a_lock_breaks_no_kernel_lease(self) -> None:
+        self.move_lock_beside_kernel_lease()
+
+    @unittest.skipIf(COPIES_PAGES, "the mount's descriptor must be readable")
+    def test_a_descriptor_prevents_no_kernel_lease(self) -> None:
+        self.keep_descriptor()
+        self.move_lock_beside_kernel_lease()
+        self.assertTrue(self.is_kept())
 
     def test_a_restart_closes_the_descriptors(self):
         for restart in crash_first, lambda: quorumfs("mount", "--upgrade", FIRST):
