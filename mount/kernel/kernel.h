@@ -105,7 +105,6 @@ struct notice {
     int status;
     bool timed_out;       /* It has stopped waiting for another thread. */
     _Atomic pid_t thread; /* that delivers it, or 0 while it is queued */
-    uint64_t run_time;    /* of that thread, when its request last looked */
 };
 
 struct guard {

@@ -2,7 +2,7 @@
  *
  * Left out on purpose, so that libfuse answers ENOSYS and the kernel stops asking:
  *  - access: permissions are the kernel's, by default_permissions.
- *  - write_buf, bmap, poll, retrieve: there is nothing of the kind. */
+ *  - write_buf, bmap, poll: there is nothing of the kind. */
 #include "mount/kernel/caching.h"
 #include "mount/locks.h"
 #include "mount/ops/ops.h"
@@ -40,6 +40,7 @@ const struct fuse_lowlevel_ops mount__ops = {
     .release = mount__op_release,
     .read = mount__op_read,
     .write = mount__op_write,
+    .retrieve_reply = mount__op_retrieve_reply,
     .fsync = mount__op_fsync,
     .fsyncdir = mount__op_fsync,
     .fallocate = mount__op_fallocate,

@@ -34,6 +34,7 @@ struct kv_client {
 
 struct party {
     bool had_direct_mmap;
+    atomic_bool is_occupied;
     char point[64];
     struct mount *mount;
     struct kv_client client;
@@ -531,6 +532,23 @@ void standin_use_page_cache(struct standin *s, unsigned mount, bool uses)
     unlock(s);
 }
 
+static int occupy_notifier(const void *arg)
+{
+    const struct party *p = arg;
+    while (p->is_occupied) usleep(1000);
+    return 0;
+}
+
+void standin_occupy_notifiers(struct standin *s, unsigned mount, bool occupies)
+{
+    lock(s);
+    struct party *p = &s->parties[mount];
+    p->is_occupied = occupies;
+    for (unsigned i = 0; occupies && i < NOTIFIERS_MAX; i++)
+        mount__notify(p->mount, &(struct notice){.run = occupy_notifier, .arg = p});
+    unlock(s);
+}
+
 static void let_go(struct standin *s)
 {
     for (struct list *l; (l = list_pop_front(&s->held));) {
@@ -579,6 +597,7 @@ void standin_calm(struct standin *s)
     s->stopped = false;
     s->delay_us = 0;
     for (unsigned i = 0; i < s->nparties; i++) {
+        s->parties[i].is_occupied = false;
         memset(s->parties[i].client.hold, 0, sizeof s->parties[i].client.hold);
         memset(s->parties[i].client.hold_reply, 0, sizeof s->parties[i].client.hold_reply);
     }

@@ -33,6 +33,8 @@ void standin_delay(struct standin *s, uint64_t us);
 void standin_set_level(struct standin *s, enum format_level level);
 /* Makes the files that are opened meanwhile use the page cache, as before Linux 6.6. */
 void standin_use_page_cache(struct standin *s, unsigned mount, bool uses);
+/* Keeps the threads for ordinary notices busy, so that a drop of pages stays in their queue. */
+void standin_occupy_notifiers(struct standin *s, unsigned mount, bool occupies);
 /* Stopped: nothing is executed or answered. */
 void standin_stop(struct standin *s, bool stopped);
 /* Calls of this code of one mount wait before they are executed (`hold`), or their answers wait (`hold_reply`), until

@@ -9,6 +9,7 @@
 #include <sys/socket.h>
 #include <sys/utsname.h>
 #include <sys/wait.h>
+#include <sys/xattr.h>
 
 enum { PAGE = 4096, WHOLE = -1 };
 
@@ -239,12 +240,17 @@ struct cached_write {
     int fd;
     const void *data;
     size_t size;
+    size_t unreadable; /* bytes at the end of the data */
+    off_t off;
+    char seen; /* in the mapping at `off`, as soon as the write has returned */
 };
 
 static void *write_cached(void *arg)
 {
-    const struct cached_write *w = arg;
-    return pwrite(w->fd, w->data, w->size, 0) == (ssize_t)w->size ? NULL : arg;
+    struct cached_write *w = arg;
+    const ssize_t written = pwrite(w->fd, w->data, w->size, w->off);
+    if (w->off < PAGE) w->seen = a.page[w->off];
+    return written == (ssize_t)(w->size - w->unreadable) ? NULL : arg;
 }
 
 static void start_cached_write(struct cached_write *w)
@@ -260,12 +266,12 @@ static void start_cached_write(struct cached_write *w)
     standin_await_held(s, 1);
 }
 
-/* The other mount changes the byte after those that the tests look at. */
-static void drop_written_page(void)
+/* The other mount changes a byte that the tests do not look at. */
+static void drop_written_page(const struct cached_write *w)
 {
     unsigned char is_loaded;
     struct stat st;
-    assert_int_equal(a.page[0], 'w');
+    assert_int_equal(a.page[w->off], 'w');
     assert_int_equal(pwrite(b.fd, "b", 1, 2), 1);
     ok(fstat(a.fd, &st));
     ok(mincore((void *)a.page, PAGE, &is_loaded));
@@ -275,7 +281,7 @@ static void drop_written_page(void)
 static void await_cached_write(const struct cached_write *w)
 {
     void *failure;
-    assert_int_equal(pthread_join(w->thread, &failure), 0);
+    assert_true(eventually(pthread_tryjoin_np(w->thread, &failure) == 0));
     assert_null(failure);
 }
 
@@ -283,11 +289,11 @@ static void await_cached_write(const struct cached_write *w)
 static void expect_cached_write(const struct cached_write *w)
 {
     char contents[2];
-    const char seen = a.page[0];
     a.page[1] = 'a';
     ok(close(w->fd));
-    assert_int_equal(seen, 'w');
-    assert_int_equal(pread(b.fd, contents, sizeof contents, 0), sizeof contents);
+    if (w->off < PAGE) assert_int_equal(w->seen, 'w');
+    assert_int_equal(pread(b.fd, &contents[0], 1, w->off), 1);
+    assert_int_equal(pread(b.fd, &contents[1], 1, 1), 1);
     assert_memory_equal(contents, "wa", sizeof contents);
 }
 
@@ -299,7 +305,7 @@ static void reload_during_commit(bool delays_read)
     struct cached_write w = {.data = "w", .size = 1};
     standin_hold(s, 0, KV_WRITE, true);
     start_cached_write(&w);
-    drop_written_page();
+    drop_written_page(&w);
     const uint64_t reads = standin_count(s, 0, KV_READ);
     standin_hold_reply(s, 0, KV_READ, delays_read);
     assert_int_equal(pthread_create(&reader, NULL, load_first_page, NULL), 0);
@@ -317,50 +323,121 @@ static void reload_during_commit(bool delays_read)
 static void test_cached_write_survives_a_reload_before_its_commit(void **state) { reload_during_commit(false); }
 static void test_cached_write_survives_a_reload_across_its_commit(void **state) { reload_during_commit(true); }
 
-/* The writer stops after it has copied the first page, because the other mount has yet to load the second. */
-static void test_cached_write_survives_a_reload_before_its_request(void **state)
+/* Returns two pages of "w". A writer stops at the second one until the other mount may read again. */
+static char *map_slow_source(void)
 {
-    static const char contents[2 * PAGE] = "w";
-    put("source", contents, sizeof contents);
-    const int fd = open(on(1, "source"), O_RDONLY);
-    volatile char *source = mmap(NULL, sizeof contents, PROT_READ, MAP_SHARED, fd, 0);
+    static unsigned count;
+    char name[16], contents[2 * PAGE];
+    snprintf(name, sizeof name, "source%u", count++);
+    memset(contents, 'w', sizeof contents);
+    put(name, contents, sizeof contents);
+    const int fd = open(on(1, name), O_RDONLY);
+    char *source = mmap(NULL, sizeof contents, PROT_READ, MAP_SHARED, fd, 0);
     assert_true(source != MAP_FAILED);
-    ok(madvise((void *)source, sizeof contents, MADV_RANDOM));
-    assert_int_equal(source[0], 'w');
-    struct cached_write w = {.data = (void *)source, .size = sizeof contents};
-    standin_hold(s, 1, KV_READ, true);
-    start_cached_write(&w);
-    drop_written_page();
-    assert_int_equal(a.page[0], '.');
-    standin_hold(s, 1, KV_READ, false);
-    await_cached_write(&w);
-    ok(munmap((void *)source, sizeof contents));
     ok(close(fd));
+    ok(madvise(source, sizeof contents, MADV_RANDOM));
+    assert_int_equal(*(volatile char *)source, 'w');
+    standin_hold(s, 1, KV_READ, true);
+    return source;
+}
+
+/* The first page gets its old bytes back after the copy. It is the write's last page if the second is unreadable. */
+static void reload_before_request(struct cached_write w, bool delays_drop)
+{
+    if (w.off) ok(ftruncate(a.fd, w.off));
+    char *source = map_slow_source();
+    w.data = source + w.off;
+    w.size = 2 * PAGE - (size_t)w.off;
+    start_cached_write(&w);
+    drop_written_page(&w);
+    assert_int_equal(a.page[w.off], w.off ? 0 : '.');
+    if (w.unreadable) ok(mprotect(source + PAGE, PAGE, PROT_NONE));
+    standin_occupy_notifiers(s, 0, delays_drop);
+    standin_hold(s, 1, KV_READ, false);
+    if (w.unreadable) {
+        usleep(300000); /* The write must outlast several looks at its last page. */
+        standin_occupy_notifiers(s, 0, false);
+    }
+    await_cached_write(&w);
+    standin_calm(s);
+    ok(munmap(source, 2 * PAGE));
     expect_cached_write(&w);
 }
 
-/* The page is read after the write has begun, but is gone at the copy, so the writer keeps it locked. */
-static void test_cached_write_does_not_wait_for_its_own_page(void **state)
+static void test_cached_write_survives_a_reload_before_its_request(void **state)
+{
+    reload_before_request((struct cached_write){0}, false);
+}
+
+static void test_cached_write_drops_its_first_page_while_the_notifiers_are_busy(void **state)
+{
+    reload_before_request((struct cached_write){0}, true);
+}
+
+static void test_cached_write_waits_for_the_queued_drop_of_its_last_page(void **state)
+{
+    reload_before_request((struct cached_write){.unreadable = PAGE}, true);
+}
+
+static void test_cached_append_waits_for_the_queued_drop_of_its_last_page(void **state)
+{
+    reload_before_request((struct cached_write){.off = 8, .unreadable = PAGE}, true);
+}
+
+static void evict_page(void)
 {
     unsigned char is_loaded;
-    put("unread", "w", 1);
-    const int fd = open(on(1, "unread"), O_RDONLY);
-    struct cached_write w = {.data = mmap(NULL, 1, PROT_READ, MAP_SHARED, fd, 0), .size = 1};
-    assert_true(w.data != MAP_FAILED);
-    standin_hold(s, 1, KV_READ, true);
-    start_cached_write(&w);
-    for (unsigned drops = 0; drops < 2; drops++) {
-        assert_int_equal(a.page[0], '.');
-        ok(madvise((void *)a.page, PAGE, MADV_DONTNEED));
-        assert_int_equal(posix_fadvise(a.fd, 0, 0, POSIX_FADV_DONTNEED), 0);
-    }
+    ok(madvise((void *)a.page, PAGE, MADV_DONTNEED));
+    assert_int_equal(posix_fadvise(a.fd, 0, 0, POSIX_FADV_DONTNEED), 0);
     ok(mincore((void *)a.page, PAGE, &is_loaded));
+    assert_false(is_loaded & 1);
+}
+
+/* The writer stops before its copy, and the first page is read meanwhile. Returns the source. */
+static char *reload_before_copy(struct cached_write *w)
+{
+    char *source = map_slow_source();
+    w->data = source + PAGE;
+    w->size = 1;
+    start_cached_write(w);
+    evict_page();
+    assert_int_equal(a.page[0], '.');
+    return source;
+}
+
+/* The page is gone at the copy, so the writer keeps it locked. */
+static void write_to_locked_page(off_t off)
+{
+    struct cached_write w = {.off = off};
+    if (off) ok(ftruncate(a.fd, off));
+    char *source = reload_before_copy(&w);
+    evict_page();
+    if (off == PAGE) fails(fgetxattr(a.fd, "security.capability", NULL, 0), ENODATA); /* All pages count as read. */
     standin_hold(s, 1, KV_READ, false);
     await_cached_write(&w);
-    ok(munmap((void *)w.data, 1));
-    ok(close(fd));
-    assert_false(is_loaded & 1);
+    ok(munmap(source, 2 * PAGE));
     expect_cached_write(&w);
+}
+
+static void test_cached_write_does_not_wait_for_its_own_page(void **state) { write_to_locked_page(0); }
+static void test_cached_append_does_not_wait_for_its_own_page(void **state) { write_to_locked_page(8); }
+static void test_cached_append_does_not_wait_for_its_new_page(void **state) { write_to_locked_page(PAGE); }
+
+static void test_store_replaces_a_cached_write_before_its_drop(void **state)
+{
+    char stored;
+    struct cached_write w = {0};
+    char *source = reload_before_copy(&w);
+    standin_occupy_notifiers(s, 0, true);
+    standin_hold(s, 1, KV_READ, false);
+    await_cached_write(&w);
+    a.page[0] = 'a';
+    standin_calm(s);
+    ok(munmap(source, 2 * PAGE));
+    ok(close(w.fd));
+    assert_int_equal(w.seen, 'w');
+    assert_int_equal(pread(b.fd, &stored, 1, 0), 1);
+    assert_int_equal(stored, 'a');
 }
 
 static struct side idle[8];
@@ -617,7 +694,13 @@ int main(void)
         mapped_test(test_cached_write_survives_a_reload_before_its_commit),
         mapped_test(test_cached_write_survives_a_reload_across_its_commit),
         mapped_test(test_cached_write_survives_a_reload_before_its_request),
+        mapped_test(test_cached_write_drops_its_first_page_while_the_notifiers_are_busy),
+        mapped_test(test_cached_write_waits_for_the_queued_drop_of_its_last_page),
+        mapped_test(test_cached_append_waits_for_the_queued_drop_of_its_last_page),
         mapped_test(test_cached_write_does_not_wait_for_its_own_page),
+        mapped_test(test_cached_append_does_not_wait_for_its_own_page),
+        mapped_test(test_cached_append_does_not_wait_for_its_new_page),
+        mapped_test(test_store_replaces_a_cached_write_before_its_drop),
         mapped_test(test_release_finds_the_dirty_one_among_many_mappings),
         mapped_test(test_releases_write_a_large_mapping_without_dropping_it),
         mapped_test(test_release_waits_for_a_write_that_the_kernel_holds_back),
