@@ -8,9 +8,8 @@
 #include "mount/kernel/inspector.h"
 #include "mount/kernel/mappings.h"
 
-#define DELAY_NS       (800 * NS_PER_MS) /* The rest of the second is for the commit. */
-#define FEW_FILES      4U
-#define QUIET_REQUESTS 80U /* The congestion threshold is at least 96, even if an earlier release has set it. */
+#define DELAY_NS  (800 * NS_PER_MS) /* The rest of the second is for the commit. */
+#define FEW_FILES 4U
 
 static struct flushes *flushes_of(const struct mount *m) { return &m->locks.mappings->flushes; }
 

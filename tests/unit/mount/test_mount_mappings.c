@@ -522,23 +522,21 @@ static void *move_lock(void *is_granted)
 }
 
 /* The truncation stands for a thread that stalls in close(2). During both, the kernel sends no page write. */
-static void test_release_waits_for_a_write_that_the_kernel_holds_back(void **state)
+static void release_during_truncation(void)
 {
     pthread_t truncator, locker;
     _Atomic bool is_granted = false;
     void *failure;
-    lock_beside_idle_mappings("held");
-    keep_descriptors();
-    assert_int_equal(a.page[0], '.');
-    standin_hold(s, 0, KV_SETATTR, true);
+    standin_hold_reply(s, 0, KV_SETATTR, true);
     assert_int_equal(pthread_create(&truncator, NULL, extend_file, NULL), 0);
     standin_await_held(s, 1);
     const uint64_t writes = standin_count(s, 0, KV_WRITE);
     a.page[0] = 'a';
+    ok(sync_file_range(a.fd, 0, 0, SYNC_FILE_RANGE_WRITE));
     assert_int_equal(pthread_create(&locker, NULL, move_lock, &is_granted), 0);
     usleep(200000);
     const bool was_early = is_granted, was_held_back = standin_count(s, 0, KV_WRITE) == writes;
-    standin_hold(s, 0, KV_SETATTR, false);
+    standin_hold_reply(s, 0, KV_SETATTR, false);
     assert_int_equal(pthread_join(truncator, &failure), 0);
     assert_int_equal(pthread_join(locker, NULL), 0);
     const char seen = b.page[0];
@@ -546,6 +544,33 @@ static void test_release_waits_for_a_write_that_the_kernel_holds_back(void **sta
     assert_true(was_held_back && is_granted && !failure);
     assert_false(was_early);
     assert_int_equal(seen, 'a');
+}
+
+static void test_release_waits_for_a_write_that_the_kernel_holds_back(void **state)
+{
+    lock_beside_idle_mappings("held");
+    keep_descriptors();
+    assert_int_equal(a.page[0], '.');
+    release_during_truncation();
+}
+
+/* The mount does not open a file that has a lease, and finds no descriptor of a thread that has ended. */
+static void load_without_descriptor(void)
+{
+    pthread_t loader;
+    ok(madvise((void *)a.page, PAGE, MADV_DONTNEED));
+    assert_int_equal(posix_fadvise(a.fd, 0, 0, POSIX_FADV_DONTNEED), 0);
+    assert_true(eventually(fcntl(a.fd, F_SETLEASE, F_WRLCK) == 0));
+    assert_int_equal(pthread_create(&loader, NULL, load_first_page, NULL), 0);
+    assert_int_equal(pthread_join(loader, NULL), 0);
+}
+
+static void test_release_without_a_descriptor_waits_for_a_write_that_is_held_back(void **state)
+{
+    lock_beside_idle_mappings("unreached");
+    load_without_descriptor();
+    release_during_truncation();
+    assert_int_equal(fcntl(a.fd, F_GETLEASE), F_WRLCK);
 }
 
 /* The caller holds the inode lock of the dirty file while it waits. */
@@ -704,6 +729,7 @@ int main(void)
         mapped_test(test_release_finds_the_dirty_one_among_many_mappings),
         mapped_test(test_releases_write_a_large_mapping_without_dropping_it),
         mapped_test(test_release_waits_for_a_write_that_the_kernel_holds_back),
+        mapped_test(test_release_without_a_descriptor_waits_for_a_write_that_is_held_back),
         mapped_test(test_removing_a_mapped_lock_file_writes_its_pages_back),
         mapped_test(test_stores_follow_an_unlock_among_many_mappings),
         mapped_test(test_lost_delegation_discards_what_a_timed_syncfs_has_missed),

@@ -18,6 +18,15 @@ enum { INO = 5 };
 static struct io_loop *loop;
 static struct mount m;
 static struct request page_write;
+static struct notice sent; /* the latest one */
+
+/* NOLINTNEXTLINE(clang-diagnostic-reserved-identifier): the linker requires this name */
+void __wrap_mount__notify(struct mount *mount, const struct notice *notice);
+void __wrap_mount__notify(struct mount *mount, const struct notice *notice) { sent = *notice; }
+
+/* NOLINTNEXTLINE(clang-diagnostic-reserved-identifier): the linker requires this name */
+int __wrap_fuse_session_fd(struct fuse_session *session);
+int __wrap_fuse_session_fd(struct fuse_session *session) { return -1; }
 
 static int begin_page_write(void **state)
 {
@@ -55,13 +64,18 @@ static int stop(void **state)
     return 0;
 }
 
-static void expect_end_after_write(void)
+static void take_steps(void)
 {
     struct timer *steps = &m.locks.mappings->sweeps.timer;
     steps->fire(steps);
+}
+
+static void expect_end_after_write(void)
+{
+    take_steps();
     assert_false(mount__sweeps_are_idle(&m));
     list_remove(&page_write.link);
-    steps->fire(steps);
+    take_steps();
     assert_true(mount__sweeps_are_idle(&m));
 }
 
@@ -79,11 +93,80 @@ static void test_a_flush_waits_for_page_writes(void **state)
     assert_int_equal(m.locks.mappings->flushes.written, releases);
 }
 
+static void finish_notice(int status)
+{
+    struct notice notice = sent;
+    notice.status = status;
+    sent = (struct notice){0};
+    notice.done(&m, &notice);
+    take_steps();
+}
+
+/* Another thread holds the inode's lock and the write. The mount gets no descriptor, and the drop finds a clean page.
+ */
+static void drop_while_write_is_held_back(void)
+{
+    m.dead = false;
+    m.kernel.copies_pages = true;
+    list_remove(&page_write.link);
+    mount__sweep(&m, mount__mapping_find(&m, INO), SWEEP_WRITE);
+    take_steps();
+    assert_non_null(sent.run);
+    finish_notice(-EPERM);
+    assert_true(sent.drop);
+    finish_notice(0);
+    take_steps();
+    assert_false(mount__sweeps_are_idle(&m));
+    assert_true(sent.ino == INO && sent.name[0]);
+}
+
+static void test_a_sweep_waits_for_a_write_that_is_held_back(void **state)
+{
+    drop_while_write_is_held_back();
+    list_push_back(&m.active, &page_write.link);
+    finish_notice(-ENOTDIR);
+    expect_end_after_write();
+}
+
+static void test_a_sweep_waits_for_a_write_behind_other_files(void **state)
+{
+    static struct request others[128];
+    drop_while_write_is_held_back();
+    for (unsigned i = 0; i < 128; i++) {
+        others[i] = (struct request){.call.op.code = KV_READ};
+        list_push_back(&m.active, &others[i].link);
+    }
+    finish_notice(-ENOTDIR);
+    for (unsigned i = 0; i < 128; i++) list_remove(&others[i].link);
+    list_push_back(&m.active, &page_write.link);
+    expect_end_after_write();
+}
+
+static void note_resumption(struct request *r) { r->size++; }
+
+static void test_a_sweep_does_not_wait_for_the_lock_of_a_waiting_caller(void **state)
+{
+    struct request removal = {.m = &m};
+    drop_while_write_is_held_back();
+    list_push_back(&m.active, &page_write.link);
+    const struct sweep_wait wait = {.serial = UINT64_MAX, .scopes = SWEEP_WRITE, .locked = {0, INO}};
+    mount__sweeps_await(&removal, wait, note_resumption);
+    take_steps();
+    expect_end_after_write();
+    assert_int_equal(removal.size, 1);
+    finish_notice(-ENOTDIR);
+    assert_int_equal(m.locks.mappings->sweeps.barriers, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_a_sweep_waits_for_page_writes, begin_page_write, stop),
         cmocka_unit_test_setup_teardown(test_a_flush_waits_for_page_writes, begin_page_write, stop),
+        cmocka_unit_test_setup_teardown(test_a_sweep_waits_for_a_write_that_is_held_back, begin_page_write, stop),
+        cmocka_unit_test_setup_teardown(test_a_sweep_waits_for_a_write_behind_other_files, begin_page_write, stop),
+        cmocka_unit_test_setup_teardown(test_a_sweep_does_not_wait_for_the_lock_of_a_waiting_caller, begin_page_write,
+                                        stop),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
