@@ -417,6 +417,39 @@ unsigned laws_copies_without(struct laws *w, struct laws_file *f, const struct l
 
 unsigned laws_intact_copies(struct laws *w, struct laws_file *f) { return laws_copies_without(w, f, NULL); }
 
+static bool is_out_of_reach(struct laws *w, struct node_range range)
+{
+    struct laws_file f = {.range = range};
+    const struct band b = follow_code(w, &f);
+    laws_each_machine(m, w)
+    {
+        if (laws_serves(m)) examine(w, m, &f, &b, false);
+    }
+    return !laws_intact_copies(w, &f) && !sim_is_lost(w->cluster, range);
+}
+
+static bool has_extent_out_of_reach(struct laws *w, uint64_t ino)
+{
+    bool found = false;
+    struct buf pieces = laws_model_extents(w->model, ino);
+    for (size_t i = 0; i < pieces.n / sizeof(struct fs_piece) && !found; i++) {
+        const struct fs_piece *p = (const struct fs_piece *)pieces.p + i;
+        if (p->kind == FS_PIECE_LOG)
+            found = is_out_of_reach(w, (struct node_range){p->loc.index, p->loc.off, fs_piece_stored(p).bytes});
+    }
+    buf_free(&pieces);
+    return found;
+}
+
+bool laws_snapshot_is_out_of_reach(struct laws *w)
+{
+    struct omap_iter it;
+    for (struct fs_snapshot snapshot = {0}; fs_snapshot_next(&w->model->store->fs, snapshot.id, &snapshot);)
+        for (omap_seek(&it, w->model->names, slice_of("", 1)); it.valid; omap_next(&it))
+            if (has_extent_out_of_reach(w, load_u64(omap_iter_key(&it).p) | fs_snapshot_tag(snapshot.id))) return true;
+    return false;
+}
+
 unsigned laws_excused_copies(struct laws *w, struct laws_file *f)
 {
     laws_shares shares[SIM_SERVERS_MAX] = {0};

@@ -402,8 +402,30 @@ static void disk_is_replaced_beside_an_absent_member(uint64_t seed)
 static void member_leaves_beside_an_absent_member(uint64_t seed)
 {
     struct laws *w = story_begin(seed, "00000", 3, 3 * MIB);
+    const struct change_intent leave = {CHANGE_LEAVE, .leaves = 4};
+    REQUIRE(w, laws_take_snapshot(w) == 0);
     story_strike(w, 5, FAULT_SWITCHED_OFF);
-    laws_require_success(w, (struct change_intent){CHANGE_LEAVE, .leaves = 4});
+    REQUIRE(w, laws_is_safe(w, &leave));
+    laws_require_success(w, leave);
+    story_end(w);
+}
+
+/* Member 4 might have uncounted copies of the snapshot's data, so it stays until member 5 is back. */
+static void removal_awaits_the_data_of_a_snapshot(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "00000", 1, 3 * MIB);
+    const struct change_intent leave = {CHANGE_LEAVE, .leaves = 4};
+    REQUIRE(w, laws_take_snapshot(w) == 0);
+    while (w->nfiles) REQUIRE(w, laws_delete(w, w->files) == 0);
+    story_strike(w, 5, FAULT_SWITCHED_OFF);
+    REQUIRE(w, laws_reports(w, PROBLEM_DATA_UNREACHABLE, 0, "no reachable copy"));
+    REQUIRE(w, !laws_is_safe(w, &leave));
+    REQUIRE(w, laws_run_command(w, leave) && strstr(w->command.problem.text, "Bring back the members"));
+    laws_end_faults(w, UINT64_MAX);
+    laws_sleep(w, LAWS_NOTICE_MS);
+    REQUIRE(w, laws_is_safe(w, &leave));
+    laws_require_success(w, leave);
+    laws_read_everything(w);
     story_end(w);
 }
 
@@ -686,6 +708,7 @@ const struct story command_stories[] = {
     {STORY(small_witness_joins)},
     {STORY(disk_is_replaced_beside_an_absent_member)},
     {STORY(member_leaves_beside_an_absent_member)},
+    {STORY(removal_awaits_the_data_of_a_snapshot)},
     {STORY(failed_disk_add_is_undone)},
     {STORY(failed_join_is_undone)},
     {STORY(successor_leaves_only_after_the_cancellation)},

@@ -63,6 +63,7 @@ bool laws_is_safe(struct laws *w, const struct change_intent *intent)
     if (h.running <= h.voters / 2) return false;
     if (!intent->leaves) return true;
     if (h.storage < settings->min) return false;
+    if (h.running < h.voters && !w->machines[intent->leaves - 1].off && laws_snapshot_is_out_of_reach(w)) return false;
     uint64_t columns = max_u64(laws_copies(w)->parity.columns, 1);
     laws_each_file(f, w) columns = max_u64(columns, f->k);
     uint64_t holders = min_u64(kv_copies_effective(settings, h.voters, h.storage) + columns - 1, h.storage);

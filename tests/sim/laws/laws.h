@@ -283,6 +283,8 @@ unsigned laws_equivalent(const laws_shares shares[SIM_SERVERS_MAX]);
 unsigned laws_copies_without(struct laws *w, struct laws_file *f, const struct laws_machine *omitted); /* intact ones */
 unsigned laws_intact_copies(struct laws *w, struct laws_file *f);  /* on members that serve */
 unsigned laws_excused_copies(struct laws *w, struct laws_file *f); /* and those whose loss may be unnoticed */
+/* Returns whether a snapshot has data that no fault has destroyed, but that the members which serve do not have. */
+bool laws_snapshot_is_out_of_reach(struct laws *w);
 
 /* ---- faults.c ---- */
 
