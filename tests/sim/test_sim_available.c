@@ -11,7 +11,9 @@
 
 #include <cmocka.h>
 
+#include "kv/proto/repack.h"
 #include "kv/server/server.h"
+#include "kv/server/space/space.h"
 #include "kv/space/shortage.h"
 #include "kv/store/snapshots/named.h"
 #include "raft/log/stores/store_change.h"
@@ -735,6 +737,43 @@ static void deletions_end_the_shortage_of_a_member(uint64_t seed)
     end();
 }
 
+static struct kv_repack_result repack(uint64_t ino, uint32_t flags)
+{
+    struct kv_repack_result result;
+    uint8_t inodes[sizeof ino];
+    store_u64(inodes, ino);
+    run((struct kv_op){.code = KV_REPACK_STEP, .flags = flags, .data = slice_of(inodes, sizeof inodes)});
+    REQUIRE(kv_repack_decode(buf_slice(&w.a.reply), &result));
+    return result;
+}
+
+/* The deletions leave dense segments. No write lacks space, so a wait for their compaction would never end. */
+static void a_rewrite_uses_what_df_offers(uint64_t seed)
+{
+    enum { NEEDED = 2 * KV_DATA_MAX };
+    unsigned files = 0;
+    struct sim_options o = scene_options(seed, __func__);
+    o.n = o.members = SERVERS;
+    o.node.log.segment_bytes = LARGE_SEGMENT;
+    o.node.log.tight_bytes = KV_DATA_MAX + LARGE_SEGMENT; /* As by default, compaction makes space for any one write. */
+    w = (typeof(w)){.c = sim_cluster_new(&o)};
+    for (unsigned i = 0; i < SERVERS; i++) sim_disk_capacity(w.c->servers[i].disk, 3ULL * DISK_BYTES);
+    sim_start_all(w.c);
+    attach_all(KV_COPIES_ALL);
+    const uint64_t ino = create("text");
+    fill_by(ino, PHOTO_BYTES, PHOTO_BYTES);
+    while (files % 8 || df() > NEEDED - 2 * MIB) fill_by(create(name_of(files++)), PHOTO_BYTES, PHOTO_BYTES);
+    run((struct kv_op){.code = KV_COMPRESSION_SET, .mode = 1});
+    sim_sleep(w.c, 3000);
+    REQUIRE(df() < NEEDED && repack(ino, 0).obstacle == KV_REPACK_SPACE);
+    for (unsigned file = 0; file < files; file += 9) run(on_name(KV_UNLINK, name_of(file)));
+    sim_sleep(w.c, 30000);
+    REQUIRE(df() > NEEDED + MIB && kv__space_statfs(w.c->servers[sim_leader(w.c)].kv).avail < NEEDED);
+    REQUIRE(repack(ino, KV_REPACK_DRY_RUN).obstacle == KV_REPACK_FREE);
+    REQUIRE(repack(ino, 0).counts[KV_REPACK_REWRITTEN] == PHOTO_BYTES);
+    end();
+}
+
 /* ---- single rules ---- */
 
 static void add_files(unsigned count)
@@ -1189,6 +1228,7 @@ SCENARIO(snapshots_yield_once_a_member_is_given_up, 1)
 SCENARIO(snapshots_yield_to_files_that_have_settled, 1)
 SCENARIO(a_full_cluster_repacks_an_image, 1)
 SCENARIO(deletions_end_the_shortage_of_a_member, 1)
+SCENARIO(a_rewrite_uses_what_df_offers, 1)
 SCENARIO(rises_despite_snapshots_a_backup_and_an_absent_mount, 3)
 SCENARIO(protected_snapshots_free_nothing, 1)
 SCENARIO(a_later_snapshot_keeps_no_removed_file, 1)
@@ -1225,6 +1265,7 @@ int main(void)
         cmocka_unit_test(test_snapshots_yield_to_files_that_have_settled),
         cmocka_unit_test(test_a_full_cluster_repacks_an_image),
         cmocka_unit_test(test_deletions_end_the_shortage_of_a_member),
+        cmocka_unit_test(test_a_rewrite_uses_what_df_offers),
         cmocka_unit_test(test_rises_despite_snapshots_a_backup_and_an_absent_mount),
         cmocka_unit_test(test_protected_snapshots_free_nothing),
         cmocka_unit_test(test_a_later_snapshot_keeps_no_removed_file),

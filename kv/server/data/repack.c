@@ -72,9 +72,11 @@ static uint64_t needed_bytes(const struct fs_span *span, uint64_t stored)
     return span->run.in_snapshot ? stored : plan_minus(stored, span->stored);
 }
 
+/* Like df on a mount, this counts the space that compaction would return, because that runs only once it is needed. */
 static bool leaves_space(struct kv_server *s, uint64_t bytes)
 {
-    return kv__place_df(s->place).avail >= bytes + shortage_space_for(KV_DATA_MAX);
+    const struct budget_balance balance = kv__place_balance(s->place);
+    return budget_offer(&balance, 0) >= bytes + shortage_space_for(KV_DATA_MAX);
 }
 
 /* The logs must still take a client's largest write, although they have yet to reuse the space of the old copies. */
