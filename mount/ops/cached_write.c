@@ -15,12 +15,17 @@
 /* A caller in another PID namespace has the id 0. */
 static uint64_t writer_of(fuse_req_t req) { return (uint64_t)fuse_req_ctx(req)->pid + 1; }
 
+static void begin_noting_reads(struct mapping *f, fuse_req_t writer)
+{
+    f->writer = writer_of(writer);
+    f->reads.n = 0;
+}
+
+/* Callers with the id 0 cannot be told apart, so one of them may already have copied its data. */
 void mount__cached_write_expect(fuse_req_t req, uint64_t ino)
 {
     struct mapping *f = mount__mapping_find(fuse_req_userdata(req), ino);
-    if (!f) return;
-    f->writer = writer_of(req);
-    f->reads.n = 0;
+    if (f && (fuse_req_ctx(req)->pid || !f->writer)) begin_noting_reads(f, req);
 }
 
 /* The thread that reads a single page may have to mark it as loaded itself, and until then a RETRIEVE can miss it. */
@@ -184,7 +189,7 @@ static void review_drop(struct timer *timer)
 void mount__cached_write_finish(struct request *r, void (*resume)(struct request *r))
 {
     const struct byte_range reloaded = find_reloaded(r);
-    mount__cached_write_expect(r->req, r->node->ino);
+    if (r->node->mapping) begin_noting_reads(r->node->mapping, r->req);
     mount__mapped_changed(r, reloaded);
     if (reloaded.off == reloaded.end) return resume(r);
     r->direct = true;

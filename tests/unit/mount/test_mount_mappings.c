@@ -2,6 +2,7 @@
  */
 #include "helper.h"
 
+#include <dlfcn.h>
 #include <limits.h>
 #include <sched.h>
 #include <sys/file.h>
@@ -10,6 +11,8 @@
 #include <sys/utsname.h>
 #include <sys/wait.h>
 #include <sys/xattr.h>
+
+#include "mount/state.h"
 
 enum { PAGE = 4096, WHOLE = -1 };
 
@@ -235,6 +238,18 @@ static void test_merge_keeps_a_write_that_follows_its_read(void **state)
     assert_memory_equal(contents, "ab.", sizeof contents);
 }
 
+static atomic_bool hides_callers;
+
+/* This replaces the function of libfuse. The kernel gives a caller outside the mount's PID namespace the id 0. */
+const struct fuse_ctx *fuse_req_ctx(fuse_req_t req)
+{
+    const struct fuse_ctx *(*original)(fuse_req_t);
+    *(void **)&original = dlsym(RTLD_NEXT, "fuse_req_ctx");
+    struct fuse_ctx *context = (struct fuse_ctx *)original(req);
+    if (hides_callers) context->pid = 0;
+    return context;
+}
+
 struct cached_write {
     pthread_t thread;
     int fd;
@@ -351,6 +366,7 @@ static void reload_before_request(struct cached_write w, bool delays_drop)
     start_cached_write(&w);
     drop_written_page(&w);
     assert_int_equal(a.page[w.off], w.off ? 0 : '.');
+    if (hides_callers) fails(fgetxattr(a.fd, "security.capability", NULL, 0), ENODATA);
     if (w.unreadable) ok(mprotect(source + PAGE, PAGE, PROT_NONE));
     standin_occupy_notifiers(s, 0, delays_drop);
     standin_hold(s, 1, KV_READ, false);
@@ -359,6 +375,7 @@ static void reload_before_request(struct cached_write w, bool delays_drop)
         standin_occupy_notifiers(s, 0, false);
     }
     await_cached_write(&w);
+    hides_callers = false;
     standin_calm(s);
     ok(munmap(source, 2 * PAGE));
     expect_cached_write(&w);
@@ -366,6 +383,13 @@ static void reload_before_request(struct cached_write w, bool delays_drop)
 
 static void test_cached_write_survives_a_reload_before_its_request(void **state)
 {
+    reload_before_request((struct cached_write){0}, false);
+}
+
+/* The second caller asks for the capabilities, as `ls --color` does, and cannot be told from the writer. */
+static void test_cached_write_survives_a_reload_among_unseen_callers(void **state)
+{
+    hides_callers = true;
     reload_before_request((struct cached_write){0}, false);
 }
 
@@ -719,6 +743,7 @@ int main(void)
         mapped_test(test_cached_write_survives_a_reload_before_its_commit),
         mapped_test(test_cached_write_survives_a_reload_across_its_commit),
         mapped_test(test_cached_write_survives_a_reload_before_its_request),
+        mapped_test(test_cached_write_survives_a_reload_among_unseen_callers),
         mapped_test(test_cached_write_drops_its_first_page_while_the_notifiers_are_busy),
         mapped_test(test_cached_write_waits_for_the_queued_drop_of_its_last_page),
         mapped_test(test_cached_append_waits_for_the_queued_drop_of_its_last_page),
