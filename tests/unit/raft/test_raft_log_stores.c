@@ -657,7 +657,8 @@ static void test_a_hanging_disk_stalls_neither_the_log_nor_reads(void **state)
     }
 }
 
-static void on_abandoned_read(struct log_read *read, int err) { *(int *)read->arg = err; }
+/* It keeps the job, because the effect of late work on a freed one would depend on the allocator. */
+static void on_abandoned_read(struct job *job) { *(int *)job->user = job->err; }
 
 static void test_a_late_disk_leaves_the_buffer_of_an_abandoned_read_alone(void **state)
 {
@@ -666,17 +667,20 @@ static void test_a_late_disk_leaves_the_buffer_of_an_abandoned_read_alone(void *
     int err = 0;
     set_up(&f, 13, "a");
     fill(&f, 80);
-    struct log_read read = {.index = 1, .p = buffer, .done = on_abandoned_read, .arg = &err};
-    while (!f.r->sm.refs[read.index][0].len) read.index++;
-    read.off = f.r->sm.refs[read.index][0].off;
-    read.n = f.r->sm.refs[read.index][0].len;
+    uint64_t index = 1;
+    while (!f.r->sm.refs[index][0].len) index++;
+    const struct ref ref = f.r->sm.refs[index][0];
+    struct job *job = raft__job_new(f.r->log, on_abandoned_read, &err);
+    job->prompt = true;
+    assert_true(raft__job_range(job, &f.r->log->places, index, ref.off, ref.len, buffer));
     sim_disk_hang(f.disk[0], true);
-    log_read_promptly(f.r->log, &read);
+    raft__job_start(job);
     run_s(&f, 5);
     assert_int_equal(err, -EAGAIN);
     sim_disk_hang(f.disk[0], false);
     run_s(&f, 2);
     assert_memory_equal(buffer, untouched, sizeof buffer);
+    raft__job_free(job);
     assert_whole(&f);
     tear_down(&f);
 }
