@@ -929,6 +929,28 @@ static void data_disks_count_through_restarts(uint64_t seed)
     end();
 }
 
+/* --repair-after has already passed for this member, so the second disk counts only because the node is starting. */
+static void a_late_disk_counts_beside_a_dead_one(uint64_t seed)
+{
+    begin_with(seed, __func__, 2, 2, SEGMENT);
+    const int leader = sim_leader(w.c);
+    const struct sim_server *late = &w.c->servers[(leader + 1) % SERVERS];
+    late->stores->places[0].mounted = NULL;
+    sim_sleep(w.c, (OUT_AFTER_S + 10) * UINT64_C(1000));
+    const uint64_t before = df();
+    REQUIRE(before + NOISE < w.empty);
+    sim_server_end(w.c, late->at, SIM_KILLED);
+    sim_sleep(w.c, 2000);
+    late->stores->places[1].mounted = NULL;
+    sim_server_start(w.c, late->at);
+    for (uint64_t until = now_ms() + 20000; now_ms() < until; sim_sleep(w.c, 200)) REQUIRE(df() + NOISE >= before);
+    REQUIRE(node_own_report(late->node)->disk_bytes == DISK_BYTES / 2 && sim_leader(w.c) == leader);
+    late->stores->places[1].mounted = late->stores->disks[1];
+    sim_sleep(w.c, 20000);
+    assert_in_range(df(), before - NOISE, before + NOISE);
+    end();
+}
+
 /* It keeps the cluster 95 % full, so its new files need the space of snapshots again and again. */
 static void a_recorder_pauses_briefly(uint64_t seed)
 {
@@ -1237,6 +1259,7 @@ SCENARIO(an_open_file_delays_one_call, 1)
 SCENARIO(a_member_counts_until_it_is_given_up, 1)
 SCENARIO(a_restart_forgets_no_capacity, 1)
 SCENARIO(data_disks_count_through_restarts, 3)
+SCENARIO(a_late_disk_counts_beside_a_dead_one, 1)
 SCENARIO(a_recorder_pauses_briefly, 3)
 SCENARIO(an_idle_mount_keeps_nothing_after_an_election, 11)
 SCENARIO(a_write_waits_for_a_mount_to_find_the_new_leader, 4)
@@ -1274,6 +1297,7 @@ int main(void)
         cmocka_unit_test(test_a_member_counts_until_it_is_given_up),
         cmocka_unit_test(test_a_restart_forgets_no_capacity),
         cmocka_unit_test(test_data_disks_count_through_restarts),
+        cmocka_unit_test(test_a_late_disk_counts_beside_a_dead_one),
         cmocka_unit_test(test_a_recorder_pauses_briefly),
         cmocka_unit_test(test_an_idle_mount_keeps_nothing_after_an_election),
         cmocka_unit_test(test_a_write_waits_for_a_mount_to_find_the_new_leader),
