@@ -8,3 +8,8 @@ first=$WORK/first
 mkdir "$first"
 mount_at --pidfile "$first.pid" --log "$first.log" "$D" "$first"
 QUORUMFS_CLUSTER=$D FIRST=$first SECOND=$M python3 -m unittest -v mappings.KeptDescriptors
+
+first=$WORK/limited
+mkdir "$first"
+setpriv --bounding-set -dac_read_search "$QFS" mount --pidfile "$first.pid" --log "$first.log" "$D" "$first"
+QUORUMFS_CLUSTER=$D FIRST=$first SECOND=$M python3 -m unittest -v mappings.BorrowedDescriptors

@@ -19,6 +19,7 @@ from process import KINDS, READ, UNLOCK, WRITE, Process, kill_all, listing, lock
 
 FIRST, SECOND = os.environ["FIRST"], os.environ["SECOND"]
 PAGE = mmap.PAGESIZE
+NOT_SMALL = 512 << 10  # The mount tries not to drop a file of this size.
 COPIES_PAGES = tuple(map(int, re.findall(r"\d+", os.uname().release)[:2])) < (6, 16)
 views = []
 
@@ -177,6 +178,11 @@ def take_kernel_lease(fd):
 
 def kernel_lease_state(fd):
     return re.search(r"LEASE +(\w+) +(\w+)", Path(f"/proc/self/fdinfo/{fd}").read_text()).groups()
+
+
+def map_behind_path_descriptor(path: str) -> None:
+    os.open(path, os.O_PATH)
+    map_files([path])
 
 
 def keep_only_mapping():
@@ -1039,6 +1045,24 @@ class KeptDescriptors(MappingTest):
         finally:
             os.kill(pid, signal.SIGCONT)
         until(lambda: "unmounted" in self.log())
+
+
+class BorrowedDescriptors(MappingTest):
+    """The first mount may not open files by handle, so it writes pages by closing a copy of a program's descriptor."""
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.mapper, self.holders = Process(os.devnull), [Process(path) for path in self.create(".lock")]
+
+    def test_a_path_descriptor_hides_no_stores(self) -> None:
+        self.mapper.call(map_behind_path_descriptor, self.create(size=NOT_SMALL)[0])
+        self.mapper.call(read_all_pages)
+        for letter in b"a", b"b", b"c":
+            self.assertEqual(self.holders[0].lock("flock", WRITE, True), "ok")
+            self.mapper.call(store, 0, letter)
+            self.assertEqual(self.holders[0].lock("flock", UNLOCK), "ok")
+            self.holders[1].call(take_exclusive_lock, self.holders[1].fd)
+            self.assertEqual(self.contents(1), letter)
 
 
 class PagesInFlight(MappingTest):

@@ -4,11 +4,16 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 
 #include <cmocka.h>
 #include <fcntl.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "io/io.h"
+#include "mount/caller/thread.h"
 #include "mount/kernel/caching.h"
 #include "mount/kernel/mappings.h"
 #include "mount/locks.h"
@@ -27,6 +32,23 @@ void __wrap_mount__notify(struct mount *mount, const struct notice *notice) { se
 /* NOLINTNEXTLINE(clang-diagnostic-reserved-identifier): the linker requires this name */
 int __wrap_fuse_session_fd(struct fuse_session *session);
 int __wrap_fuse_session_fd(struct fuse_session *session) { return -1; }
+
+static struct {
+    uint64_t ino; /* After the next look at this file, its descriptor is reused for another one. */
+    int descriptor, other;
+} reuse;
+
+/* NOLINTBEGIN(clang-diagnostic-reserved-identifier): the linker requires these names */
+int __real_statx(int dir, const char *name, int flags, unsigned mask, struct statx *out);
+int __wrap_statx(int dir, const char *name, int flags, unsigned mask, struct statx *out);
+int __wrap_statx(int dir, const char *name, int flags, unsigned mask, struct statx *out)
+{
+    const int result = __real_statx(dir, name, flags, mask, out);
+    if (result != 0 || out->stx_ino != reuse.ino) return result;
+    reuse.ino = 0;
+    return dup2(reuse.other, reuse.descriptor) < 0 ? -1 : 0;
+}
+/* NOLINTEND(clang-diagnostic-reserved-identifier) */
 
 static int begin_page_write(void **state)
 {
@@ -158,6 +180,47 @@ static void test_a_sweep_does_not_wait_for_the_lock_of_a_waiting_caller(void **s
     assert_int_equal(m.locks.mappings->sweeps.barriers, 0);
 }
 
+static bool accept_copy(int fd) { return true; }
+
+static bool finds_copy(const struct stat *file)
+{
+    return thread__with_copy(getpid(), file->st_dev, file->st_ino, accept_copy);
+}
+
+/* Skips the test if this process may not copy descriptors. */
+static int create_file(struct stat *file)
+{
+    const int fd = memfd_create("mapped", 0);
+    assert_int_equal(fstat(fd, file), 0);
+    if (!finds_copy(file)) skip();
+    return fd;
+}
+
+static void test_a_path_descriptor_is_not_copied(void **state)
+{
+    struct stat file;
+    char name[32];
+    const int fd = create_file(&file);
+    snprintf(name, sizeof name, "/proc/self/fd/%d", fd);
+    const int path = open(name, O_PATH);
+    assert_true(path >= 0);
+    close(fd);
+    assert_false(finds_copy(&file));
+    close(path);
+}
+
+static void test_a_reused_descriptor_is_not_copied(void **state)
+{
+    struct stat file;
+    reuse.descriptor = create_file(&file);
+    reuse.other = memfd_create("other", 0);
+    reuse.ino = file.st_ino;
+    assert_false(finds_copy(&file));
+    assert_int_equal(reuse.ino, 0);
+    close(reuse.descriptor);
+    close(reuse.other);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -167,6 +230,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_sweep_waits_for_a_write_behind_other_files, begin_page_write, stop),
         cmocka_unit_test_setup_teardown(test_a_sweep_does_not_wait_for_the_lock_of_a_waiting_caller, begin_page_write,
                                         stop),
+        cmocka_unit_test(test_a_path_descriptor_is_not_copied),
+        cmocka_unit_test(test_a_reused_descriptor_is_not_copied),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
