@@ -1054,6 +1054,10 @@ class BorrowedDescriptors(MappingTest):
         super().setUp()
         self.mapper, self.holders = Process(os.devnull), [Process(path) for path in self.create(".lock")]
 
+    def move_lock(self, times: int) -> None:
+        for holder in self.holders * times:
+            holder.call(take_exclusive_lock, holder.fd)
+
     def test_a_path_descriptor_hides_no_stores(self) -> None:
         self.mapper.call(map_behind_path_descriptor, self.create(size=NOT_SMALL)[0])
         self.mapper.call(read_all_pages)
@@ -1063,6 +1067,30 @@ class BorrowedDescriptors(MappingTest):
             self.assertEqual(self.holders[0].lock("flock", UNLOCK), "ok")
             self.holders[1].call(take_exclusive_lock, self.holders[1].fd)
             self.assertEqual(self.contents(1), letter)
+
+    def test_unused_mappings_stop_adding_requests_to_a_moving_lock(self) -> None:
+        self.mapper.call(map_files, [self.create(f"-{n}", size)[0] for n, size in enumerate([PAGE, NOT_SMALL] * 10)])
+        for moves in 4, 16:
+            self.mapper.call(read_all_pages)
+            self.move_lock(moves)
+        before = stats()["requests"]
+        self.move_lock(20)
+        self.assertLess(stats()["requests"] - before, 20 * 5)
+
+    def test_a_small_mapping_in_use_is_written_in_few_requests(self) -> None:
+        pages, turns = NOT_SMALL // PAGE // 4, 10
+        self.mapper.call(map_files, self.create(size=pages * PAGE)[:1])
+        before = stats()["requests"]
+        for turn in range(turns):
+            self.assertEqual(self.holders[0].lock("flock", WRITE, True), "ok")
+            self.mapper.call(store, 0, bytes([turn]) * pages, PAGE)
+            self.assertEqual(self.holders[0].lock("flock", UNLOCK), "ok")
+            self.holders[1].call(take_exclusive_lock, self.holders[1].fd)
+        self.assertLess(stats()["requests"] - before, turns * 12)
+        self.assertEqual(self.contents(pages * PAGE)[::PAGE], bytes([turns - 1]) * pages)
+
+    test_a_lock_waits_for_the_msync_of_another_process = (
+        WholeMount.test_a_lock_waits_for_the_msync_of_another_process_among_many_mappings)
 
 
 class PagesInFlight(MappingTest):
