@@ -92,6 +92,7 @@ static void prompt_mounts(struct kv_server *s)
     list_for_each_safe(l, next, &s->conns)
     {
         struct kv__conn *c = container_of(l, struct kv__conn, link);
+        kv__blocked_end_polls(c);
         if (c->conn && c->mount_mode && c->version >= kv_version_of(LEVEL_0_7))
             kv__send_reply(c, 0, KV_SESSION_KEEP, &(struct kv_reply){.status = QE_SESSION});
     }

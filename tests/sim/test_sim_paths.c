@@ -340,6 +340,21 @@ static void a_cluster_that_becomes_a_standby_ends_all_passages(void **state)
     rig_stop(&rig);
 }
 
+/* A script reads `latest` as soon as `standby sync` returns, which can be long before a poll would end by itself. */
+static void a_new_standby_ends_the_leases_of_its_mounts_at_once(void **state)
+{
+    enum { ROUND_TRIPS_MS = 20 };
+    for (uint64_t phase_ms = 0; phase_ms < KV_LEASE_POLL_NS / NS_PER_MS; phase_ms += 250) {
+        start_busy();
+        sim_sleep(rig.cluster, phase_ms);
+        assert_true(cache_stats(rig.b.cache).leases > 0);
+        succeed(&rig.kv, (struct kv_op){.code = KV_STANDBY_FOLLOW});
+        sim_sleep(rig.cluster, ROUND_TRIPS_MS);
+        assert_int_equal(rig_call(&rig.b, walking(KV_LOOKUP, FS_ROOT_INO, "d")), -ENOENT);
+        rig_stop(&rig);
+    }
+}
+
 int main(void)
 {
     cmocka_set_test_filter(getenv("QFS_ONLY"));
@@ -362,6 +377,7 @@ int main(void)
         cmocka_unit_test(a_mount_that_changes_a_busy_directory_borrows_no_name_there),
         cmocka_unit_test(a_mount_that_changes_a_large_directory_never_pauses_there),
         cmocka_unit_test(a_cluster_that_becomes_a_standby_ends_all_passages),
+        cmocka_unit_test(a_new_standby_ends_the_leases_of_its_mounts_at_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -235,6 +235,15 @@ void kv__blocked_applied(struct kv_server *s)
     if (s->review->blocked_bytes && s->review->releases != s->store->local.lease_releases) review_by(s, 0);
 }
 
+void kv__blocked_end_polls(struct kv__conn *c)
+{
+    list_for_each(link, &c->blocked.queries)
+    {
+        if (query_of(link)->op.code == KV_LEASE_POLL) query_of(link)->poll_until = clock_now(c->server->clock);
+    }
+    review_by(c->server, 0);
+}
+
 void kv__blocked_reset(struct kv_server *s)
 {
     list_for_each_safe(link, next, &s->conns) kv__blocked_clear(container_of(link, struct kv__conn, link));

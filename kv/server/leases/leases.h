@@ -54,6 +54,8 @@ void kv__blocked_free(struct kv_server *s);
 void kv__blocked_reset(struct kv_server *s);
 /* Call after entries have been applied. */
 void kv__blocked_applied(struct kv_server *s);
+/* Answers the waiting LEASE_POLL at once, so that a mount whose session has ended stops using its leases. */
+void kv__blocked_end_polls(struct kv__conn *c);
 /* Takes over a query that may read the state, if it must wait for a lease or is part of the lease protocol. */
 bool kv__blocked_take_query(struct kv__query *q);
 /* Whether a new change must wait for earlier changes of its session. */
