@@ -185,7 +185,7 @@ static void store_live(void *arg, uint64_t index, int64_t delta)
     struct kv_server *s = arg;
     node_live_add(s->node, index, delta);
     kv__admit_note_live(s, delta);
-    if (delta < 0) kv__place_data_died(s->place);
+    if (delta < 0) kv__place_data_died(s->place, (uint64_t)-delta);
     else kv__place_data_added(s->place, (uint64_t)delta);
 }
 

@@ -46,7 +46,7 @@ struct kv__place {
     uint64_t paced[RAFT_PEERS_MAX];
     uint32_t npaced;
 
-    uint64_t recent_bytes; /* of new data; each tick halves it */
+    uint64_t recent_bytes; /* of new data, less what has died; each tick halves it */
     struct pace pace;
     uint64_t pressed_until;
     uint32_t idle_ticks, moving_ticks;
@@ -460,7 +460,11 @@ void kv__place_data_awaited(struct kv__place *pl)
     wake(pl);
 }
 
-void kv__place_data_died(struct kv__place *pl) { pl->has_deaths = true; }
+void kv__place_data_died(struct kv__place *pl, uint64_t bytes)
+{
+    pl->recent_bytes = plan_minus(pl->recent_bytes, bytes); /* Its overhead dies with it. */
+    pl->has_deaths = true;
+}
 
 void kv__place_finished(struct kv__place *pl, enum kv_code code)
 {

@@ -37,7 +37,7 @@ void kv__place_claimed(struct kv__place *pl, uint64_t member, const struct band_
 /* Notes how much of its share of the band a member has found no copy of. */
 void kv__place_lost(struct kv__place *pl, uint64_t member, uint64_t last, uint64_t bytes);
 void kv__place_data_added(struct kv__place *pl, uint64_t bytes);
-void kv__place_data_died(struct kv__place *pl);
+void kv__place_data_died(struct kv__place *pl, uint64_t bytes);
 /* A writer pauses until its data has been placed, so the open range counts as idle at once. */
 void kv__place_data_awaited(struct kv__place *pl);
 /* An operation that the leader proposed by itself was applied or lost. */

@@ -1115,6 +1115,48 @@ static void dead_data_is_used_before_snapshots(uint64_t seed)
     end();
 }
 
+/* A scheduled snapshot retains two files, and so much is left beside it. */
+static void begin_beside_snapshot(uint64_t seed, const char *title, uint64_t left)
+{
+    begin(seed, title, seed % 2 ? KV_COPIES_AUTO : KV_COPIES_ALL);
+    add_files(2);
+    schedule(3600, 2);
+    sim_sleep(w.c, 2000);
+    for (unsigned file = w.next; df() > left + PAYLOAD_BYTES; file++, sim_sleep(w.c, 1500))
+        fill_by(create(name_of(file)), (df() - left) / 2 + PAYLOAD_BYTES, PAYLOAD_BYTES);
+    remove_oldest();
+    remove_oldest();
+    df();
+    sim_sleep(w.c, 12000);
+}
+
+static void fill_logs(const char *name)
+{
+    static const uint8_t data[PAYLOAD_BYTES] = {1};
+    struct kv_op write = {.code = KV_WRITE, .ino = create(name), .data = slice_of(data, sizeof data)};
+    const struct node *leader = w.c->servers[sim_leader(w.c)].node;
+    for (; !shortage_refuses(node_gross_room(leader), 2 * sizeof data); write.off += sizeof data) run(write);
+}
+
+/* The worst-case overhead of all that it has lately written exceeds the free space, but that data is dead. */
+static void a_fast_recorder_costs_no_snapshot(uint64_t seed)
+{
+    enum { CLIP_BYTES = 10 * PAYLOAD_BYTES, CLIPS = 60 };
+    begin_beside_snapshot(seed, __func__, 2ULL * CLIP_BYTES);
+    for (unsigned clip = 0; clip < CLIPS; clip++) {
+        fill_by(create("clip"), CLIP_BYTES, PAYLOAD_BYTES);
+        run(on_name(KV_UNLINK, "clip"));
+    }
+    df();
+    fill_logs("clip");
+    for (unsigned i = 0; i < SERVERS; i++) sim_disk_slow(w.c->servers[i].disk, 1200);
+    run(on_name(KV_UNLINK, "clip"));
+    const uint64_t longest_ms = fill_by(create("clip"), CLIP_BYTES, PAYLOAD_BYTES);
+    REQUIRE(expired() == 0);
+    assert_in_range(longest_ms, 300, PATIENCE_MS); /* A proven shortage of this length deletes a snapshot. */
+    end();
+}
+
 /* The deletions also free the log's overhead. The checkpoints shrink only later, which stays within the noise. */
 static void fast_deletions_show_at_once(uint64_t seed)
 {
@@ -1267,6 +1309,7 @@ SCENARIO(elections_do_not_restart_the_wait_for_a_mount, 1)
 SCENARIO(a_small_snapshot_makes_space_at_once, 3)
 SCENARIO(writes_end_a_few_segments_beyond_zero, 2)
 SCENARIO(dead_data_is_used_before_snapshots, 1)
+SCENARIO(a_fast_recorder_costs_no_snapshot, 2)
 SCENARIO(fast_deletions_show_at_once, 3)
 SCENARIO(a_late_report_shows_at_once, 1)
 SCENARIO(a_fast_writer_waits_for_compaction, 6)
@@ -1305,6 +1348,7 @@ int main(void)
         cmocka_unit_test(test_a_small_snapshot_makes_space_at_once),
         cmocka_unit_test(test_writes_end_a_few_segments_beyond_zero),
         cmocka_unit_test(test_dead_data_is_used_before_snapshots),
+        cmocka_unit_test(test_a_fast_recorder_costs_no_snapshot),
         cmocka_unit_test(test_fast_deletions_show_at_once),
         cmocka_unit_test(test_a_late_report_shows_at_once),
         cmocka_unit_test(test_a_fast_writer_waits_for_compaction),
