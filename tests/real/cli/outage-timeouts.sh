@@ -38,7 +38,12 @@ outlast_until() {
     healthy
 }
 signal_all() { cat m?/n?/lock | xargs kill "-$1"; }
-start() { for n in "$@"; do q up --dir "m$n" >/dev/null & done; }
+# Node 3 starts last, because its removal is rightly refused while the majority depends on it.
+start() {
+    for n in "$@"; do q up --dir "m$n" >/dev/null & done
+    until_ok 60 q kv get key --timeout 1s
+    q up --dir m3 >/dev/null
+}
 
 say "all nodes are frozen"
 signal_all STOP
@@ -47,7 +52,7 @@ outlast_until signal_all CONT
 say "only a minority runs"
 halt m2
 halt m3
-outlast_until start 2 3
+outlast_until start 2
 
 say "no node runs"
 halt_all
@@ -57,4 +62,4 @@ for command in copies scrub "token list"; do
     read -ra words <<<"$command"
     expect 3 "waiting for up to [1-3] s" q "${words[@]}" --timeout 2s
 done
-outlast_until start 1 2 3
+outlast_until start 1 2
