@@ -64,6 +64,7 @@ static int begin_page_write(void **state)
     m.kept = kept_new(m.cache);
     mount__locks_start(&m);
     struct node *n = mount__node_get(&m, INO);
+    n->lookups = 1; /* The kernel forgets no open file. */
     n->pages.fills = 1;
     assert_true(mount__mappings_open(&m, mount__handle_new(&m, n, &(struct fuse_file_info){.flags = O_RDWR})));
     page_write = (struct request){.m = &m, .node = n, .fi.writepage = true};
