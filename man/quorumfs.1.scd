@@ -341,6 +341,7 @@ reloads its identity.
 
 *--segment* _SIZE_
 	The size of a log segment. The default is 16M. A sole voter needs 4M to survive adjacent bad blocks.
+	Below 512K, the overhead of each segment exceeds what *df* assumes.
 
 *--trace*
 	Log every step.
