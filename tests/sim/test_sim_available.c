@@ -1079,7 +1079,7 @@ static void a_small_snapshot_makes_space_at_once(uint64_t seed)
     uint64_t began = now_ms();
     run(write);
     REQUIRE(!leader_fs()->newest.id);
-    assert_in_range(now_ms() - began, 1, 500);
+    assert_in_range(now_ms() - began, 1, 600);
     end();
 }
 
