@@ -1164,6 +1164,90 @@ static void a_fast_recorder_costs_no_snapshot(uint64_t seed)
     end();
 }
 
+static void punch_for_a(struct timer *t)
+{
+    const uint64_t *round = t->arg;
+    w.b.status = 1;
+    w.b.call = (struct kv_call){.op = {.code = KV_FALLOCATE,
+                                       .flags = FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
+                                       .ino = m.state,
+                                       .off = *round * FILE_BYTES,
+                                       .len = FILE_BYTES},
+                                .done = replied,
+                                .arg = &w.b};
+    kv_call(w.b.client, &w.b.call);
+}
+
+/* Whenever a write has waited for 100 ms, the other mount frees space. */
+static void brief_shortages_do_not_add_up(uint64_t seed)
+{
+    enum { ROUNDS = 6 };
+    static const uint8_t data[PAYLOAD_BYTES] = {1};
+    begin_beside_snapshot(seed, __func__, (ROUNDS + 1ULL) * FILE_BYTES);
+    m.state = create("cache");
+    fill_by(m.state, (uint64_t)ROUNDS * FILE_BYTES, PAYLOAD_BYTES);
+    sim_sleep(w.c, 3000);
+    struct clock *clock = sim_clock(w.c->world, w.b.proc);
+    struct kv_op write = {.code = KV_WRITE, .ino = create("large"), .data = slice_of(data, sizeof data)};
+    for (uint64_t round = 0; round < ROUNDS; round++, sim_sleep(w.c, 500)) {
+        struct timer rescue = {.fire = punch_for_a, .arg = &round};
+        for (w.b.call.op.code = 0; !w.b.call.op.code; write.off += sizeof data) {
+            clock_arm(clock, &rescue, clock_now(clock) + 100 * NS_PER_MS);
+            run(write);
+            clock_disarm(clock, &rescue);
+        }
+        REQUIRE(sim_wait(w.c, scene_answered, &w.b.status, PATIENCE_MS) && w.b.status == 0);
+    }
+    REQUIRE(expired() == 0);
+    end();
+}
+
+/* A real shortage costs the older snapshot. The next write needs a clip that the idle mount has yet to release. */
+static void an_idle_mount_costs_no_snapshot(uint64_t seed)
+{
+    enum { CLIP_BYTES = 4 * FILE_BYTES };
+    static const uint8_t data[PAYLOAD_BYTES] = {1};
+    begin_beside_snapshot(seed, __func__, CLIP_BYTES + 2 * FILE_BYTES);
+    fill(create("later"), FILE_BYTES);
+    schedule(600, 2);
+    sim_sleep(w.c, 2000);
+    run(on_name(KV_UNLINK, "later"));
+    list_owed(&w.b);
+    fill_by(create("clip"), CLIP_BYTES, PAYLOAD_BYTES);
+    REQUIRE(ask(&w.b, (struct kv_op){.code = KV_RELEASE}) == 0);
+    const int former = sim_leader(w.c);
+    sim_pause(w.c->world, w.b.proc, true);
+    node_transfer(w.c->servers[former].kv->node, 0);
+    sim_sleep(w.c, 1000);
+    REQUIRE(sim_leader(w.c) != former);
+    const struct kv_op append = {
+        .code = KV_WRITE, .ino = create("large"), .flags = KV_AT_END, .data = {data, sizeof data}};
+    while (!expired()) run(append);
+    REQUIRE(expired() == 1 && fs_snapshot_totals(leader_fs()).retained == FILE_BYTES);
+    run(on_name(KV_UNLINK, "clip"));
+    struct timer wake = {.fire = resume_b};
+    clock_arm(sim_clock(w.c->world, w.a.proc), &wake, clock_now(sim_clock(w.c->world, w.a.proc)) + 15 * NS_PER_S);
+    REQUIRE(fill_by(create("next"), CLIP_BYTES, PAYLOAD_BYTES) > 10000);
+    REQUIRE(expired() == 1);
+    end();
+}
+
+/* The disks shrink, so the snapshot frees enough for each write, but not for the whole reservation. */
+static void a_reserved_file_gets_the_space_of_snapshots(uint64_t seed)
+{
+    enum { RESERVED = 8 * FILE_BYTES };
+    begin_beside_snapshot(seed, __func__, RESERVED + FILE_BYTES);
+    const uint64_t ino = create("reserved");
+    run((struct kv_op){.code = KV_FALLOCATE, .ino = ino, .len = RESERVED});
+    for (unsigned i = 0; i < SERVERS; i++)
+        sim_disk_capacity(w.c->servers[i].disk, DISK_BYTES + 3ULL * FILE_BYTES - sim_disk_room(w.c->servers[i].disk));
+    sim_sleep(w.c, 5000);
+    REQUIRE(expired() == 0);
+    fill_by(ino, 3ULL * FILE_BYTES, PAYLOAD_BYTES);
+    REQUIRE(expired() == 1);
+    end();
+}
+
 /* The deletions also free the log's overhead. The checkpoints shrink only later, which stays within the noise. */
 static void fast_deletions_show_at_once(uint64_t seed)
 {
@@ -1317,6 +1401,9 @@ SCENARIO(a_small_snapshot_makes_space_at_once, 3)
 SCENARIO(writes_end_a_few_segments_beyond_zero, 2)
 SCENARIO(dead_data_is_used_before_snapshots, 1)
 SCENARIO(a_fast_recorder_costs_no_snapshot, 2)
+SCENARIO(brief_shortages_do_not_add_up, 2)
+SCENARIO(an_idle_mount_costs_no_snapshot, 2)
+SCENARIO(a_reserved_file_gets_the_space_of_snapshots, 2)
 SCENARIO(fast_deletions_show_at_once, 3)
 SCENARIO(a_late_report_shows_at_once, 1)
 SCENARIO(a_fast_writer_waits_for_compaction, 6)
@@ -1356,6 +1443,9 @@ int main(void)
         cmocka_unit_test(test_writes_end_a_few_segments_beyond_zero),
         cmocka_unit_test(test_dead_data_is_used_before_snapshots),
         cmocka_unit_test(test_a_fast_recorder_costs_no_snapshot),
+        cmocka_unit_test(test_brief_shortages_do_not_add_up),
+        cmocka_unit_test(test_an_idle_mount_costs_no_snapshot),
+        cmocka_unit_test(test_a_reserved_file_gets_the_space_of_snapshots),
         cmocka_unit_test(test_fast_deletions_show_at_once),
         cmocka_unit_test(test_a_late_report_shows_at_once),
         cmocka_unit_test(test_a_fast_writer_waits_for_compaction),

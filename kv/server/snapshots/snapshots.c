@@ -22,6 +22,7 @@
 struct kv__expiry {
     uint64_t short_since, short_seen; /* when the current lack of space began, and when it was last noticed */
     uint64_t doubted_at;              /* when the members' shortages last gave a reason to keep all snapshots */
+    uint64_t expired_at;              /* when this node last deleted snapshots for lack of space */
     uint32_t deleting;                /* the id of a snapshot whose deletion has not been applied yet, or 0 */
     uint64_t term;                    /* in which that was proposed */
     uint64_t awaited;                 /* fs.local.swept_bytes when reclaim_until was last set */
@@ -155,6 +156,7 @@ static void expire(struct kv_server *s, struct slice ids)
 {
     struct fs_snapshot snapshot;
     s->expiry->term = s->term;
+    s->expiry->expired_at = clock_now(s->clock);
     for (struct reader in = reader_of(ids); reader_left(&in);) {
         check(fs_snapshot_get(&s->store->fs, get_u32(&in), &snapshot));
         trace_warn(s->trace, "the disks are full: deleting the scheduled snapshot %.*s", (int)snapshot.name.n,
@@ -188,7 +190,7 @@ bool kv__snapshots_may_help(struct kv_server *s)
     return totals.retained || awaits_deletion(s, &totals, clock_now(s->clock));
 }
 
-bool kv__snapshots_make_space(struct kv_server *s, uint64_t bytes, bool proven)
+bool kv__snapshots_make_space(struct kv_server *s, uint64_t bytes, bool proven, uint64_t waited_ns)
 {
     struct fs_snapshot_totals totals = fs_snapshot_totals(&s->store->fs);
     uint64_t now = clock_now(s->clock);
@@ -200,9 +202,11 @@ bool kv__snapshots_make_space(struct kv_server *s, uint64_t bytes, bool proven)
     if (!hopeless && !survey(s, totals.retained)) return true;
     bool helps = !hopeless && choose(s, bytes, &ids);
     if (!helps) explain(s, &totals, now);
-    /* If the leader can hand over, only its own disk lacks the space. */
     bool is_certain = helps && has_lasted(s->expiry, now, proven ? PROVEN_NS : CONFIRM_NS) &&
                       now >= s->expiry->doubted_at + CONFIRM_NS;
+    /* has_lasted() joins brief shortages, which must not add up to the first deletion. */
+    is_certain &= waited_ns >= PROVEN_NS || s->expiry->expired_at >= s->expiry->short_since;
+    /* If the leader can hand over, only its own disk lacks the space. */
     if (is_certain && !kv__space_hand_over(s)) expire(s, buf_slice(&ids));
     buf_free(&ids);
     return helps;

@@ -19,7 +19,8 @@ uint64_t kv__snapshots_reclaim_until(const struct kv_server *s);
 /* Returns false if snapshots retain nothing, and if no deleted one is about to give space back. */
 bool kv__snapshots_may_help(struct kv_server *s);
 /* Handles a permitted change for which `bytes` have to die. Returns true if it should wait and be tried again.
- * `proven` says that the members' reports show the lack too, and that no dead data is waiting to be reused. */
-bool kv__snapshots_make_space(struct kv_server *s, uint64_t bytes, bool proven);
+ * `proven` says that the members' reports show the lack too, and that no dead data is waiting to be reused.
+ * `waited_ns` is how long this change has waited. */
+bool kv__snapshots_make_space(struct kv_server *s, uint64_t bytes, bool proven, uint64_t waited_ns);
 
 #endif

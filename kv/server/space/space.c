@@ -116,6 +116,9 @@ struct kv__space_lack kv__space_lack(struct kv_server *s, const struct kv_op *op
     enum { HEADER_BYTES = 128 }; /* an estimate */
     struct budget_balance b = kv__place_balance(s->place);
     uint64_t reserves = bytes_to_reserve(&s->store->fs, op), bytes = HEADER_BYTES + op->data.n;
+    /* As in fits(), a write to a reserved range needs only its own space. */
+    if (b.promised.reserved && kv__writes_allocated_range(&s->store->fs, op))
+        b.promised.reserved = b.promised.credit = 0;
     struct kv__space_lack lack = {.bytes = budget_shortfall(&b, op->data.n, reserves),
                                   .has_margin = budget_has_margin(&b, bytes, reserves),
                                   .may_fit = may_fit(s, b, bytes, reserves)};
