@@ -720,6 +720,14 @@ static void test_lost_delegation_spares_a_clean_mapping(void **state)
 
 static int setup(void **state) { return setup_mounts(2); }
 
+/* A failed test leaves files open, for which an unmount would wait for ever. */
+static int teardown(void **state)
+{
+    standin_kill(s, 0);
+    standin_kill(s, 1);
+    return teardown_mounts(state);
+}
+
 #define mapped_test(fn) cmocka_unit_test_setup_teardown(fn, map_file, unmap_file)
 
 int main(void)
@@ -761,5 +769,5 @@ int main(void)
         mapped_test(test_lost_delegation_spares_a_clean_mapping),
         mapped_test(test_lost_lock_stops_page_faults),
     };
-    return cmocka_run_group_tests(tests, setup, teardown_mounts);
+    return cmocka_run_group_tests(tests, setup, teardown);
 }
