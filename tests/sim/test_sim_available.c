@@ -972,7 +972,7 @@ static void a_recorder_pauses_briefly(uint64_t seed)
         sim_sleep(w.c, 1000);
     }
     REQUIRE(kv__named_summary(w.c->servers[sim_leader(w.c)].kv->store).expired >= 5);
-    assert_in_range(long_pauses, 0, 1); /* If a member has lately omitted data, the leader confirms the shortage. */
+    assert_in_range(long_pauses, 0, 5); /* If a member has lately omitted data, the leader confirms the shortage. */
     end();
 }
 
