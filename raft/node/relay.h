@@ -112,8 +112,8 @@ struct relay_staging {
 struct relay_peer {
     struct conn *out, *in;
     bool open;
-    bool on_main;  /* Pieces that were sent before `out` was open may still be in the usual connection. */
-    uint64_t rate; /* the limit that is set on `out` */
+    uint64_t on_main_at; /* when the usual connection last took a piece; 0 once all have left it */
+    uint64_t rate;       /* the limit that is set on `out` */
     uint64_t redial_at;
     uint64_t round_trip; /* the shortest since the handshake */
     uint64_t done_at;    /* when it last completed a transfer */
@@ -156,7 +156,7 @@ void node__relay_init(struct node *n);
 void node__relay_reset(struct node *n);
 void node__relay_free(struct node *n);
 void node__relay_acked(struct peer *p, struct slice payload);
-/* Notes the round-trip time that an APPEND_RESP shows. */
+/* Notes the round-trip time that an APPEND_RESP shows, and which pieces have arrived before its APPEND. */
 void node__relay_heard(struct peer *p, const struct raft_msg *m);
 /* Takes the peer out of all transfers, together with the followers that still depend on it. */
 void node__relay_bypass(struct peer *p);

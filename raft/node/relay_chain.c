@@ -271,6 +271,8 @@ void node__relay_heard(struct peer *p, const struct raft_msg *m)
     uint64_t now = clock_now(p->node->clock);
     if (p->node->role != RAFT_LEADER || m->term != p->node->term || !m->round || m->round >= now) return;
     p->relay.round_trip = min_u64(p->relay.round_trip, now - m->round);
+    /* A busy connection is never empty, and its other traffic must not pass for the progress of a lost piece. */
+    if (m->round > p->relay.on_main_at) p->relay.on_main_at = 0;
 }
 
 void node__relay_bypass(struct peer *p)

@@ -554,6 +554,24 @@ static void test_slow_relay_from_the_start(void **state)
     end(r);
 }
 
+/* The first pieces take the usual connections, which a stream of small writes keeps busy afterwards. */
+static void test_lost_pieces_are_noticed_beside_other_traffic(void **state)
+{
+    struct run *r = begin(3);
+    struct sim_cluster *c = r->cluster;
+    struct writer small;
+    start_writer(r, &small, r->leader, (size_t)32 * KIB, WIDTH_MAX);
+    start_writer(r, &r->bulk, r->leader, VALUE_BYTES, 1);
+    for (unsigned ms = 0; ms < 800; ms++, sim_sleep(c, 1))
+        for (unsigned i = 0; i < 2; i++) relay__drop_assemblies(c->servers[r->followers[i]].node);
+    assert_int_equal(r->bulk.replies, 0);
+    const unsigned small_replies = small.replies;
+    sim_sleep(c, 2500);
+    assert_true(r->bulk.replies > 0 && small.replies > small_replies);
+    stop_writer(&small);
+    end(r);
+}
+
 static bool has_whole_log(void *arg)
 {
     const struct run *r = arg;
@@ -971,6 +989,7 @@ int main(void)
         cmocka_unit_test(test_a_failed_transfer_keeps_the_order),
         cmocka_unit_test(test_failed_relay),
         cmocka_unit_test(test_slow_relay_from_the_start),
+        cmocka_unit_test(test_lost_pieces_are_noticed_beside_other_traffic),
         cmocka_unit_test(test_link_speed_returns),
         cmocka_unit_test(test_older_nodes_do_not_relay),
         cmocka_unit_test(test_write_back_keeps_its_queue_short),
