@@ -1156,7 +1156,7 @@ static void a_fast_recorder_costs_no_snapshot(uint64_t seed)
     }
     df();
     fill_logs("clip");
-    for (unsigned i = 0; i < SERVERS; i++) sim_disk_slow(w.c->servers[i].disk, 1200);
+    for (unsigned i = 0; i < SERVERS; i++) sim_disk_slow(w.c->servers[i].disk, 3000);
     run(on_name(KV_UNLINK, "clip"));
     const uint64_t longest_ms = fill_by(create("clip"), CLIP_BYTES, PAYLOAD_BYTES);
     REQUIRE(expired() == 0);
@@ -1400,7 +1400,7 @@ SCENARIO(elections_do_not_restart_the_wait_for_a_mount, 1)
 SCENARIO(a_small_snapshot_makes_space_at_once, 3)
 SCENARIO(writes_end_a_few_segments_beyond_zero, 2)
 SCENARIO(dead_data_is_used_before_snapshots, 1)
-SCENARIO(a_fast_recorder_costs_no_snapshot, 2)
+SCENARIO(a_fast_recorder_costs_no_snapshot, 4)
 SCENARIO(brief_shortages_do_not_add_up, 2)
 SCENARIO(an_idle_mount_costs_no_snapshot, 2)
 SCENARIO(a_reserved_file_gets_the_space_of_snapshots, 2)
