@@ -1232,6 +1232,25 @@ static void an_idle_mount_costs_no_snapshot(uint64_t seed)
     end();
 }
 
+/* The file that the idle mount has yet to release is too small to help. */
+static void a_snapshot_yields_beside_an_idle_mount(uint64_t seed)
+{
+    begin_beside_snapshot(seed, __func__, FILE_BYTES);
+    fill(create("small"), KIB);
+    REQUIRE(ask(&w.b, (struct kv_op){.code = KV_RELEASE}) == 0);
+    sim_pause(w.c->world, w.b.proc, true);
+    node_transfer(w.c->servers[sim_leader(w.c)].kv->node, 0);
+    sim_sleep(w.c, 1000);
+    run(on_name(KV_UNLINK, "small"));
+    df();
+    REQUIRE(kv__orphans_expected(w.c->servers[sim_leader(w.c)].kv).held.bytes > 0);
+    const uint64_t ino = create("large");
+    assert_in_range(fill_by(ino, 3ULL * FILE_BYTES, PAYLOAD_BYTES), 300, 5000);
+    REQUIRE(expired() == 1);
+    resume_b(NULL);
+    end();
+}
+
 /* The disks shrink, so the snapshot frees enough for each write, but not for the whole reservation. */
 static void a_reserved_file_gets_the_space_of_snapshots(uint64_t seed)
 {
@@ -1403,6 +1422,7 @@ SCENARIO(dead_data_is_used_before_snapshots, 1)
 SCENARIO(a_fast_recorder_costs_no_snapshot, 4)
 SCENARIO(brief_shortages_do_not_add_up, 2)
 SCENARIO(an_idle_mount_costs_no_snapshot, 2)
+SCENARIO(a_snapshot_yields_beside_an_idle_mount, 2)
 SCENARIO(a_reserved_file_gets_the_space_of_snapshots, 2)
 SCENARIO(fast_deletions_show_at_once, 3)
 SCENARIO(a_late_report_shows_at_once, 1)
@@ -1445,6 +1465,7 @@ int main(void)
         cmocka_unit_test(test_a_fast_recorder_costs_no_snapshot),
         cmocka_unit_test(test_brief_shortages_do_not_add_up),
         cmocka_unit_test(test_an_idle_mount_costs_no_snapshot),
+        cmocka_unit_test(test_a_snapshot_yields_beside_an_idle_mount),
         cmocka_unit_test(test_a_reserved_file_gets_the_space_of_snapshots),
         cmocka_unit_test(test_fast_deletions_show_at_once),
         cmocka_unit_test(test_a_late_report_shows_at_once),

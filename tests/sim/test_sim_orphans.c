@@ -1,10 +1,12 @@
 /* The space of a deleted file is available at once, unless a mount that responds has the file open. */
 #include "tests/sim/cache_rig.h"
 
+#include <stdlib.h>
 #include <sys/stat.h>
 
 #include "kv/client/client.h"
 #include "kv/server/server.h"
+#include "kv/store/snapshots/named.h"
 
 enum { PIECE = 100 * KIB, LIMIT_PIECES = 6, FILE_PIECES = 4, ROUNDS = 8 };
 
@@ -234,6 +236,56 @@ static void deleted_files_leave_the_disks_at_once(void **state)
     stop();
 }
 
+static uint64_t expired_snapshots(void)
+{
+    return kv__named_summary(rig.cluster->servers[sim_leader(rig.cluster)].kv->store).expired;
+}
+
+static void store(const char *name, unsigned pieces)
+{
+    struct kv_op write = {.code = KV_WRITE, .ino = rig_make(&rig.a, FS_ROOT_INO, name, S_IFREG), .data = {data, PIECE}};
+    for (; write.off < (uint64_t)pieces * PIECE; write.off += PIECE) assert_int_equal(rig_call(&rig.a, write), 0);
+    assert_int_equal(rig_call(&rig.a, (struct kv_op){0}), 0);
+}
+
+static void on_cleaned(struct kv_call *call, const struct kv_reply *reply) { *(int *)call->arg = reply->status; }
+
+/* The deletion comes from the mount whose write is waiting, or needs its leases. */
+static void a_cleaner_passes_a_write_that_waits_for_space(void **state)
+{
+    for (unsigned variant = 0; variant < 4; variant++) {
+        struct buf schedule = {0};
+        struct kv_op unlink = {.code = KV_UNLINK, .ino = FS_ROOT_INO, .name = slice_str("old")};
+        start(variant & 1);
+        store("old", 80);
+        kv_schedule_encode(&(struct kv_schedule){.every_s = 3600, .keep = {[KV_SNAPSHOT_EVERY] = 2}}, &schedule);
+        assert_int_equal(rig_call(&rig.kv, (struct kv_op){.code = KV_SNAPSHOT_SCHEDULE, .data = buf_slice(&schedule)}),
+                         0);
+        buf_free(&schedule);
+        sim_sleep(rig.cluster, 2000);
+        assert_int_equal(rig_call(&rig.a, unlink), 0);
+        store("clip", 80);
+        rig_leave_free(&rig, 16ULL * MIB);
+        sim_sleep(rig.cluster, 12000);
+        struct kv_op write = {
+            .code = KV_WRITE, .ino = rig_make(&rig.a, FS_ROOT_INO, "new", S_IFREG), .data = {data, PIECE}};
+        rig_warm(&rig.a, FS_ROOT_INO, "clip");
+        for (; !rig.a.busy; write.off += PIECE) {
+            rig_begin(&rig.a, write);
+            sim_sleep(rig.cluster, 80);
+        }
+        unlink.name = slice_str("clip");
+        int status = 1;
+        struct kv_call cleaning = {.op = unlink, .done = on_cleaned, .arg = &status};
+        cache_call(variant & 2 ? rig.a.cache : rig.b.cache, &cleaning);
+        assert_int_equal(rig_finish(&rig.a), 0);
+        assert_int_equal(status, 0);
+        assert_int_equal(expired_snapshots(), 0);
+        for (; !expired_snapshots(); write.off += PIECE) assert_int_equal(rig_call(&rig.a, write), 0);
+        stop();
+    }
+}
+
 static void much_deleted_data_is_released_without_a_waiting_change(void **state)
 {
     struct fs_usage usage;
@@ -255,7 +307,9 @@ int main(void)
         cmocka_unit_test(open_files_count_until_they_are_closed),
         cmocka_unit_test(an_unlinked_file_cannot_outgrow_the_limit),
         cmocka_unit_test(deleted_files_leave_the_disks_at_once),
+        cmocka_unit_test(a_cleaner_passes_a_write_that_waits_for_space),
         cmocka_unit_test(much_deleted_data_is_released_without_a_waiting_change),
     };
+    cmocka_set_test_filter(getenv("QFS_ONLY"));
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -45,7 +45,7 @@ struct applicant {
     uint64_t now;
     struct kv__orphans orphans; /* as last counted */
     uint64_t counted;           /* the account that they were counted for, or 0 */
-    bool expects_mount;         /* The change needs files that kv__orphans_expected() counts. */
+    bool expects_mount;         /* The files that kv__orphans_expected() counts may help. */
 };
 
 /* ---- how long a change has waited ---- */
@@ -112,15 +112,21 @@ static void forget_abandoned(struct kv__admission *admission, uint64_t now)
     admission->waits = kept;
 }
 
+/* Returns whether the change may be refused with QE_LEASED, which lets the later ones of its session pass. */
+static bool is_sent_again(const struct applicant *a)
+{
+    struct kv__holder holder;
+    return a->op->code != KV_LEASE_RESUME && kv__holder_load(a->server->store->map, a->session, &holder);
+}
+
 /* ---- files that mounts have not released ---- */
 
 /* Asks the mounts. Returns 0 once the files that they still hold must be really open. */
 static int await_release(const struct applicant *a)
 {
     struct kv__applicant *applicant = &a->conn->applicant;
-    struct kv__holder holder;
     bool again = applicant->refused_at && a->now - applicant->refused_at < RECENT_NS;
-    bool sends_again = a->op->code != KV_LEASE_RESUME && kv__holder_load(a->server->store->map, a->session, &holder);
+    bool sends_again = is_sent_again(a);
     /* One user's quota must not hold up the other users of a mount. */
     bool delays_others = !sends_again && a->conn->mount_mode && a->counted > FS_DEFAULT_ACCOUNT;
     if (time_waited(a) >= (delays_others || (again && !a->orphans.awaited) ? RELEASE_AGAIN_NS : RELEASE_NS)) {
@@ -214,13 +220,11 @@ static uint64_t recently_died(const struct kv__admission *admission)
 static int await_credit(const struct applicant *a)
 {
     struct kv__admission *admission = a->server->admission;
-    struct kv__holder holder;
     uint64_t credit = kv__space_credit(a->server);
     if (time_waited(a) >= CREDIT_NS) admission->unreturned_credit = credit;
     if (credit <= admission->unreturned_credit) return 0;
     admission->credit_wanted_until = a->now + KV_TICK_NS;
-    bool sends_again = a->op->code != KV_LEASE_RESUME && kv__holder_load(a->server->store->map, a->session, &holder);
-    return sends_again ? QE_LEASED : KV__ADMIT_WAIT;
+    return is_sent_again(a) ? QE_LEASED : KV__ADMIT_WAIT;
 }
 
 bool kv__admit_wants_credit(const struct kv_server *s)
@@ -246,10 +250,12 @@ static int admit_to_disks(struct applicant *a)
     uint64_t died = recently_died(s->admission), retained = fs_snapshot_totals(fs).retained;
     a->orphans = kv__orphans_count(a->conn, 0);
     a->counted = 0;
-    const uint64_t needed = plan_minus(fs_reserved(fs) ? shortfall : useful, died + retained);
-    bool releases = could_free(a->orphans, needed);
-    a->expects_mount = could_free(kv__orphans_expected(s), needed);
-    if (a->expects_mount) end_wait(a); /* The deadlines begin once that mount is here. */
+    const uint64_t lacking = plan_minus(fs_reserved(fs) ? shortfall : useful, died);
+    const struct kv__orphans expected = kv__orphans_expected(s);
+    bool releases = could_free(a->orphans, plan_minus(lacking, retained));
+    bool mount_suffices = could_free(expected, lacking);
+    a->expects_mount = could_free(expected, plan_minus(lacking, retained));
+    if (mount_suffices) end_wait(a); /* The deadlines begin once that mount is here. */
     struct budget_balance balance = kv__place_balance(s->place);
     bool may_expire = !balance.keeps_snapshots;
     bool snapshots = (may_expire || balance.provisional) && kv__snapshots_may_help(s);
@@ -270,10 +276,13 @@ static int admit_to_disks(struct applicant *a)
     bool is_reused = died < node_room_step(s->node) || s->admission->unused_bytes < died / 2;
     bool proven = snapshots && balance.size && !lack.has_margin && is_reused && !frees;
     bool expires =
-        may_expire && !a->expects_mount && (proven || !reuses) &&
+        may_expire && !mount_suffices && (proven || !reuses) &&
         kv__snapshots_make_space(s, max_u64(kv__available_must_die(s, shortfall), useful), proven, time_waited(a));
+    if (expires && is_sent_again(a)) return QE_LEASED; /* A deletion must not wait until the snapshot is gone. */
     if (expires || reuses) return KV__ADMIT_WAIT;
-    return a->expects_mount ? await_release(a) : -ENOSPC;
+    if (!a->expects_mount) return -ENOSPC;
+    end_wait(a);
+    return await_release(a);
 }
 
 /* ---- memory ---- */

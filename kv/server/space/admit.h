@@ -7,9 +7,9 @@
  *   3. dead data that the logs have not reused yet.
  *   4. scheduled snapshots (snapshots.h). After a start, that decision waits for the members' first reports.
  *
- * A waiting change holds up the later changes of its session, but in steps 1 and 2 a mount must be able to give up what
- * it holds. A lease holder therefore gets QE_LEASED and sends the change again, and the RELEASE of another mount may
- * overtake. */
+ * A waiting change holds up the later changes of its session, but in steps 1, 2 and 4 a mount must be able to delete
+ * files and to give up what it holds. A lease holder therefore gets QE_LEASED and sends the change again, and the
+ * RELEASE of another mount may overtake. */
 #ifndef QFS_KV_SERVER_ADMIT_H
 #define QFS_KV_SERVER_ADMIT_H
 
