@@ -306,7 +306,7 @@ static void make_token(struct scene *s, struct kv_op *op)
 
 static void make_machine(struct scene *s, struct kv_op *op)
 {
-    struct kv_machine machine = {.role = ROLE_READ_WRITE, .name = "machine"};
+    static struct kv_machine machine = {.role = ROLE_READ_WRITE, .name = "machine"}; /* The op borrows its id. */
     memcpy(machine.id, ID.p, ID.n);
     *op = kv__join_op(&machine, scene_buffer());
 }
