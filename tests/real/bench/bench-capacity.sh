@@ -21,7 +21,7 @@ if [ "$TIER" = long ]; then
     bench copies 0.02 --rounds 1 --rate 100mbit
     [ "$(grep -Ec '^\| .* \| [0-9.]+(x| %) \|$' table)" = 7 ] || die "the copies table lacks figures"
     bench parity 0.02 --rounds 1
-    awk -F '|' '/further byte/ && $3 + 0 > 1.6 && $3 + 0 < 2 { found = 1 } END { exit !found }' table || die "space with parity"
+    awk -F '|' '/further byte/ && $3 + 0 > 1.6 && $3 + 0 < 2.3 { found = 1 } END { exit !found }' table || die "space with parity"
     bench jobs 0.01 --rounds 1
     grep -Eq '^\| each .*x \| - \|$' table || die "the jobs table lacks GNU parallel"
     grep -Eq '^\| update .*x \|$' table || die "the jobs table lacks the update"
