@@ -16,8 +16,8 @@ SYSROOT = os.path.join(TOP, "build-arm64-sysroot")
 QEMU = ["qemu-aarch64", "-cpu", "cortex-a72", "-L", os.path.join(SYSROOT, "root")]
 # Seeds from 100000 on draw further features.
 SEEDS = [*(f"--seed {seed}" for seed in (2, 6, 7, 100001, 100002, 100003)), "--mounts --seed 1", "--mounts --seed 2"]
-# These need preadv2() or pwritev2(), which QEMU's user mode lacks.
-NOT_EMULATED = {"io-disk", "io-disk_faults", "io-work"}
+# These need what QEMU's user mode lacks: preadv2() or pwritev2(), PR_SET_CHILD_SUBREAPER, and MADV_RANDOM.
+NOT_EMULATED = {"io-disk", "io-disk_faults", "io-work", "mount-core_dump", "mount-mappings"}
 KUBERNETES_PROGRAMS = "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubelet", "kubectl", "helm"
 
 
