@@ -954,9 +954,13 @@ class WholeMount(MappingTest):
         self.assertEqual(self.contents(PAGE + 1)[::PAGE], b"ab")
 
     def test_a_paused_sole_writer_saves_a_conflicting_page(self):
-        first = self.pause_for_write(1)
+        for _ in range(10):  # Until a conflict occurs, both bytes must arrive.
+            self.name += "-"
+            if error := self.pause_for_write(1).call(sync):
+                break
+            self.assertEqual(self.contents(3), b"ab.")
+        self.assertEqual(error, "EIO")
         self.assertEqual(self.rescued()[:3], b"a..")
-        self.assertEqual(first.call(sync), "EIO")
         self.assertEqual(self.contents(3), b".b.")
 
     def test_a_lock_waits_for_the_msync_of_another_process_among_many_mappings(self):
