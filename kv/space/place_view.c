@@ -9,7 +9,6 @@
 
 enum {
     PRESENT_TICKS = 5,
-    LAGGING_TICKS = 6,
     REPORTING_TICKS = 8,
     MENDING_TICKS = 10,
     GROWTH_SEGMENTS = 2, /* Less may be the node's own files, which are being created or deleted. */
@@ -84,7 +83,7 @@ static void take_report(struct place_member *member, const struct kv__place_env 
 static bool has_fallen_behind(const struct place_member *member, const struct kv__place_env *env)
 {
     bool is_exhausted = shortage_in(&member->report, env).level >= SHORTAGE_EXHAUSTED;
-    return member->lagging_ticks >= (is_exhausted ? 1 : LAGGING_TICKS);
+    return member->lagging_ticks >= (is_exhausted ? 1 : PLACE_LAGGING_TICKS);
 }
 
 static struct plan_member describe(struct place_member *member, const struct node_seat *seat,
@@ -183,14 +182,15 @@ static void watch_progress(const struct place_view *v, struct place_member *memb
         member->shunned_ticks--;
 }
 
-/* A member that gets no entries at all does not know that it lags, and keeps reporting that it is complete. */
-static void watch_lag(struct place_member *member, const struct raft_status *raft)
+/* A member whose entries are held up does not know that it lags, and keeps reporting that it is complete. Its progress
+ * proves nothing while it stays behind. A new leader has yet to learn what it has, so the count rises gradually. */
+static void watch_lag(const struct place_view *v, struct place_member *member, const struct raft_status *raft)
 {
-    bool lags = false;
+    uint32_t ticks = 0;
     for (const struct raft_peer_status *p = raft->peers; p < raft->peers + raft->npeers; p++)
-        lags |= raft->role == RAFT_LEADER && p->id == member->id && p->match < member->awaited_index;
-    member->lagging_ticks = lags ? member->lagging_ticks + 1 : 0;
-    if (!lags) member->awaited_index = raft->commit;
+        if (raft->role == RAFT_LEADER && p->id == member->id)
+            while (ticks < PLACE_LAGGING_TICKS && p->match < v->commits[ticks]) ticks++;
+    member->lagging_ticks = (uint32_t)min_u64(ticks, member->lagging_ticks + 1);
 }
 
 /* A program that is still filling the disk would take whatever the cluster frees. It has not settled merely because
@@ -222,10 +222,12 @@ void place_view_tick(struct place_view *v, const struct kv__place_env *env)
         m->omitted_ticks += m->omitted_ticks < UINT32_MAX;
         m->mending_ticks -= m->mending_ticks && !m->report.degraded;
         m->degraded_ticks = m->mending_ticks ? m->degraded_ticks + (m->degraded_ticks < UINT32_MAX) : 0;
-        watch_lag(m, &status.raft);
+        watch_lag(v, m, &status.raft);
         watch_other_programs(m, env);
         watch_progress(v, m);
     }
+    memmove(v->commits + 1, v->commits, sizeof v->commits - sizeof *v->commits);
+    v->commits[0] = status.raft.commit;
 }
 
 /* ---- bands ---- */

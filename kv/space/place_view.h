@@ -8,6 +8,8 @@
 #include "kv/space/place_plan.h"
 #include "kv/store/space/copies.h"
 
+#define PLACE_LAGGING_TICKS 6u /* A member that is so far behind counts as incomplete. */
+
 struct place_member {
     uint64_t id;
     struct node_report report; /* the latest one */
@@ -25,8 +27,7 @@ struct place_member {
     uint64_t foreign_bytes;  /* of other programs, when they last grew */
     uint32_t settled_ticks;  /* since then, in which they have left free space alone */
     uint64_t loss_index;
-    uint64_t awaited_index; /* a committed entry, */
-    uint32_t lagging_ticks; /* and for how long the leader has waited for the member to store it */
+    uint32_t lagging_ticks; /* for which the leader has waited for the oldest committed entry that it lacks */
     uint32_t needed_ticks;  /* for which its drain has stood in the way of a repair */
     uint32_t drained_ticks; /* for which its drain has been complete and has lowered the copies */
 };
@@ -40,6 +41,7 @@ struct place_view {
     bool knows_volumes;                          /* They have been searched for a parity volume since the last tick. */
     uint32_t ticks;                              /* for which this process has known a leader */
     uint32_t moved_ticks;                        /* Counts down from the last move of a copy; the caller keeps it. */
+    uint64_t commits[PLACE_LAGGING_TICKS];       /* the commit index at the last ticks, newest first */
     struct plan_band *bands;
     size_t capacity;
     uint64_t moved_bytes; /* confirmed by new holders; the caller resets it */

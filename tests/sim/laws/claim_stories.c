@@ -190,6 +190,29 @@ static void member_that_gets_no_entries_is_no_copy(uint64_t seed)
     story_end(w);
 }
 
+/* The member keeps storing entries, but each of them later than the one before. */
+static void member_that_stays_behind_is_no_copy(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "001", 3, MIB);
+    unsigned overdue = 0;
+    story_elect(w, 1);
+    sim_net_config(w->cluster->net)->bytes_per_s = 0;
+    sim_limit_machine(w->cluster->net, 2, 32 * KIB, 32 * KIB);
+    for (unsigned round = 0; round < 20; round++) {
+        story_write(w, 4 * FILE_BYTES);
+        laws_sleep(w, 1000);
+        laws_each_file(f, w)
+        {
+            if (laws_now(w) < f->written_at + LAWS_NOTICE_MS || laws_intact_copies(w, f) == 3) continue;
+            REQUIRE(w, laws_copies(w)->short_bytes);
+            overdue++;
+        }
+    }
+    REQUIRE(w, overdue);
+    sim_heal(w->cluster->net);
+    story_end(w);
+}
+
 static bool admits_incomplete_state(struct laws *w, unsigned id)
 {
     char *text = catch_up_text(facts_find(&w->facts, id));
@@ -401,5 +424,6 @@ const struct story claim_stories[] = {
     {STORY(follower_without_its_store_doubts_its_copies)},
     {STORY(members_keep_working_after_a_loss)},
     {STORY(reader_forgets_a_loss_when_the_copy_returns)},
+    {STORY(member_that_stays_behind_is_no_copy)},
     {0},
 };

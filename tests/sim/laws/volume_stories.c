@@ -215,6 +215,15 @@ static void lagging_survivor_has_all_documents(uint64_t seed)
         laws_sleep(w, 1000);
     }
     REQUIRE(w, !laws_try_recovery_of(slow, &w->documents).unreadable_bytes);
+
+    /* Entries now take longer than an election timeout, and health has to admit what the member lacks. */
+    sim_net_config(w->cluster->net)->bytes_per_s = 0;
+    sim_limit_machine(w->cluster->net, slow->at, 32 * KIB, 32 * KIB);
+    for (unsigned round = 0; round < 16; round++) {
+        story_write(w, 4 * FILE_BYTES);
+        laws_sleep(w, 1000);
+    }
+    REQUIRE(w, laws_copies(w)->short_bytes && !laws_try_recovery_of(slow, &w->documents).unreadable_bytes);
     laws_free(w);
 }
 
