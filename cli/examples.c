@@ -100,6 +100,7 @@ static const char *const examples[] = {
     "volume set /teams/web --size 200G",
     "volume-plugin /mnt/quorumfs/volumes",
     "parity on --after 30d",
+    "parity on --volumes --dry-run",
     "parity off --dry-run",
     "pod agent --node n1 --state /srv/agent",
     "pod control --namespace quorumfs",

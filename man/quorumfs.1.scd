@@ -389,8 +389,8 @@ The changes apply to the running node of a machine that *init* or *join* has set
 	Only preview the change, as for *leave*.
 
 With *--dry-run --json*, *copies*, *parity* and *member* print the objects *before* and *after*, each with
-*size\_bytes*, *available\_bytes*, *copies*, *voters*, *survives*, *data\_columns*, *stored\_bytes* (on all disks),
-*limit\_bytes* (the most old data that fits) and *unbacked\_bytes* (reserved by *fallocate*(2), but without space).
+*size\_bytes*, *available\_bytes*, *copies*, *voters*, *survives*, *data\_columns*, *parity\_columns*,
+*stored\_bytes* (on all disks), *limit\_bytes* (the most old data that fits) and *unbacked\_bytes* (reserved by *fallocate*(2), but without space).
 
 Otherwise the JSON object has the following fields. *status --json* has it in the field *copies*.
 
@@ -418,15 +418,20 @@ Otherwise the JSON object has the following fields. *status --json* has it in th
 	Show or set whether old file data is kept in columns with parity; see COPIES.md. A change needs the role admin.
 	Repeating *on* keeps the values that you omit.
 
+*--all*, *--volumes*
+	Code all file data, or only that of the volumes with *--parity*. While parity is off and such a volume exists, one of
+	the two is required. *--volumes* also chooses the number of parity columns for the present voters.
+
 *--after* _TIME_
 	Code the data that is at least this old. At first it is 7d. Age counts at the earliest from when the cluster
-	first had more members than copies.
+	first had more members than copies, or a volume with *--parity*.
 
 *--columns* _K_
 	Use 2, 3 or 4 data columns, or fewer once the members are too few. At first it is *auto*, which gives the most space.
 
-The JSON object, which *copies* includes as *parity*, has *enabled*, *after\_seconds*, *columns* (null for *auto*),
-*data\_columns*, *parity\_columns*, *coded\_bytes*, *pending\_bytes*, *saved\_bytes* and *obstacle*.
+The JSON object, which *copies* includes as *parity*, has *enabled*, *scope*, *after\_seconds*, *columns* (null for
+*auto*), *data\_columns*, *parity\_columns*, *volume\_bytes* (of volumes with *--parity*),
+*coded\_bytes*, *pending\_bytes*, *saved\_bytes* and *obstacle*.
 
 ## compression
 
@@ -587,8 +592,11 @@ See VOLUMES.md. All subcommands but *list* and *export* need the role admin. *--
 *volume create*|*set* _PATH_ *--exclusive*, *volume set* _PATH_ *--shared*
 	Choose whether the containers of only one host can use the volume at a time. *set* fails while it has a live holder.
 
+*volume create* _PATH_ *--parity*
+	Let *parity on --volumes* code the volume's files; see COPIES.md. *set* cannot change this option.
+
 *volume list* [_PATH_] [*--json*]
-	Show the use and the limits of the volumes at or below _PATH_, and who holds each. JSON has *exclusive*,
+	Show the use and the limits of the volumes at or below _PATH_, and who holds each. JSON has *parity*, *exclusive*,
 	*unfinished*, *holder* and *holder\_silent*.
 
 *volume release* _PATH_ [*--force*]

@@ -1,9 +1,11 @@
-"""Measures what parity gains and costs, on five hosts with three copies or 3+2 columns."""
+"""Measures what parity gains and costs, on five hosts with three copies or 3+2 columns, and on three with a
+parity volume."""
 import argparse
 import contextlib
 import dataclasses
 import os
 import statistics
+import subprocess
 import sys
 import time
 from collections.abc import Iterator
@@ -18,7 +20,7 @@ from .report import markdown, number
 from .system import Settings, run
 from .terabytes import Lone
 
-ROWS = ("data", "start")
+ROWS = ("data", "volumes", "start")
 FILE_MIB = 256
 MIN_FILE_MIB = 32
 DISK_FILES = 5          # the size of each disk
@@ -27,6 +29,7 @@ STORED_TB = 10
 QUIET_SECONDS = 5
 PROBE_PAUSE_SECONDS = 0.01
 READER = 3
+VOLUME_HOSTS = 3
 
 
 def disk_bytes(cluster: Placed) -> int:
@@ -132,6 +135,53 @@ def data_rows(args: argparse.Namespace, root: Path, settings: Settings) -> Rows:
     return rows
 
 
+@contextlib.contextmanager
+def three_hosts(args: argparse.Namespace, root: Path, settings: Settings, with_parity: bool) -> Iterator[Trial]:
+    """The volume /films has the option, or else the cluster has no parity at all."""
+    source = root.parent / "source"
+    with contextlib.ExitStack() as stack:
+        network = Network(VOLUME_HOSTS, args.rate, stack)
+        cluster = Placed(root, dataclasses.replace(settings, machine=network),
+                         [DISK_FILES * source.stat().st_size] * VOLUME_HOSTS)
+        stack.enter_context(cluster.running())
+        cluster.wait_for("the leader on host 1", cluster.lead_from_first_node)
+        cluster.copies(3)
+        cluster.administer("volume", "create", "--absolute", "/films", *(["--parity"] if with_parity else []))
+        if with_parity:
+            cluster.administer("parity", "on", "--volumes")
+        yield Trial(cluster, network, source)
+
+
+def full_ratio(trial: Trial) -> float:
+    """Writes films until no more fit, and returns the bytes of the disks for each of theirs."""
+    cluster, films = trial.system, trial.point(1) / "films"
+    assert isinstance(cluster, Placed)
+    before = stored = 0
+    while not before or stored > before + cluster.segment_bytes():
+        subprocess.run(["dd", "if=/dev/urandom", f"of={films}/{stored}", "bs=1M", "conv=fsync"],
+                       stderr=subprocess.DEVNULL, check=False)
+        time.sleep(QUIET_SECONDS)
+        before, stored = stored, sum(film.stat().st_size for film in films.iterdir())
+        assert stored
+    return disk_bytes(cluster) / stored
+
+
+def volume_rows(args: argparse.Namespace, root: Path, settings: Settings) -> Rows:
+    root.mkdir()
+    with open(root / "source", "wb") as file:
+        file.writelines(os.urandom(MIB) for _ in range(max(MIN_FILE_MIB, int(FILE_MIB * settings.scale))))
+    speeds: dict[bool, list[float]] = {False: [], True: []}
+    rounds = args.rounds or 3
+    for count in range(rounds):
+        for with_parity, results in speeds.items():
+            with three_hosts(args, root / f"cluster{count}{with_parity:d}", settings, with_parity) as trial:
+                results.append(trial.timed(1, lambda: [trial.start_write(1, "films/first")])[0])
+                ratio = full_ratio(trial) if with_parity and count == rounds - 1 else 0
+    return [["Disk bytes for each byte of film on full machines", f"{ratio:.2f}"],
+            ["A large write, against a cluster without the option",
+             f"{statistics.median(speeds[True]) / statistics.median(speeds[False]):.2f}x"]]
+
+
 def start_costs(system: str, layout: str, root: Path, settings: Settings) -> tuple[float, float, float]:
     """One of five members starts by itself, because the others could not supply its synthetic data."""
     print(f"inflating a member with {layout}", file=sys.stderr)
@@ -155,5 +205,7 @@ def start_rows(root: Path, settings: Settings, with_baseline: bool) -> Rows:
 def measure(args: argparse.Namespace, root: Path, settings: Settings) -> Iterator[str]:
     if "data" in args.rows:
         yield markdown([[f"Links of {args.rate}/s", "Result"], *data_rows(args, root, settings)])
+    if "volumes" in args.rows:
+        yield markdown([["Three hosts with a parity volume", "Result"], *volume_rows(args, root / "volumes", settings)])
     if "start" in args.rows:
         yield markdown([["Synthetic metadata", "Result"], *start_rows(root, settings, bool(args.baseline))])

@@ -15,12 +15,14 @@ struct parity_args {
     const char *spec, *columns;
     uint64_t timeout_ms, after_ms;
     struct kv_parity wanted;
-    bool changes, has_after, json, dry_run;
+    bool changes, has_after, volumes, all, json, dry_run;
 };
 
 #define FIELD(member) OPTION_FIELD(struct parity_args, member)
 
 static const struct option_row options[] = {
+    {"--volumes", OPTION_ON, FIELD(volumes), "code only the volumes that were created with --parity", .verbs = "on"},
+    {"--all", OPTION_ON, FIELD(all), "code all file data", .verbs = "on"},
     {"--after TIME", OPTION_TIME, FIELD(after_ms), "code the data that is at least this old (at first 7d)",
      .max = KV_PARITY_AFTER_MAX_S * UINT64_C(1000), .verbs = "on"},
     {"--columns K", OPTION_TEXT, FIELD(columns),
@@ -37,11 +39,12 @@ static const struct option_row options[] = {
 static const struct command_line command_line = {
     .name = "parity",
     .usage = "usage: quorumfs parity [--json]\n"
-             "       quorumfs parity on [--after TIME] [--columns K] [--dry-run]\n"
+             "       quorumfs parity on [--all | --volumes] [--after TIME] [--columns K] [--dry-run]\n"
              "       quorumfs parity off [--dry-run]\n"
              "\n"
              "Shows or sets whether old file data is coded: split into K data columns and some parity columns, each on "
-             "a different member. That takes less space than copies, and survives as many losses. The cluster converts "
+             "a different member. That takes less space than copies, and with --all it survives as many losses. The "
+             "cluster converts "
              "the data in the background.\n",
     .notes = "A change needs the role admin.\n",
     .options = options,
@@ -65,8 +68,13 @@ static int parse(int argc, char **argv, struct parity_args *a)
     a->has_after = options_given(&parsed, "--after");
     if (word && !on && strcmp(word, "off") != 0)
         return usage_error("parity", "the setting must be on or off, not '%s'", text_show(slice_str(word)).text);
-    if (!on && (a->has_after || a->columns))
-        return usage_error("parity", "%s applies only to `parity on`", a->columns ? "--columns" : "--after");
+    const char *given = a->columns     ? "--columns"
+                        : a->has_after ? "--after"
+                        : a->all       ? "--all"
+                        : a->volumes   ? "--volumes"
+                                       : NULL;
+    if (!on && given) return usage_error("parity", "%s applies only to `parity on`", given);
+    if (a->all && a->volumes) return usage_error("parity", "--all cannot be combined with --volumes");
     if (a->dry_run && !word) return usage_error("parity", "--dry-run needs a change, as in `parity on --dry-run`");
     if (a->columns && strcmp(a->columns, "auto") != 0 &&
         (!parse_u64(a->columns, &columns) || columns < BAND_K_MIN || columns > BAND_K_MAX))
@@ -83,6 +91,7 @@ static int parse(int argc, char **argv, struct parity_args *a)
 static int check_members(const struct budget *b)
 {
     const unsigned members = plan_count(b->eligible), columns = b->settings.parity.columns;
+    const unsigned parities = kv_parity_columns(&b->settings.parity, b->k);
     struct words otherwise = {""};
     if (members <= BAND_K_MIN)
         return fail(EXIT_FAILED, "parity needs at least %u storage members, but the cluster has %u%s; add %s first",
@@ -92,18 +101,26 @@ static int check_members(const struct budget *b)
         return fail(EXIT_FAILED, "parity gains nothing over a single copy; to survive a loss, run `quorumfs copies 2` "
                                  "and repeat the command");
     if (b->settings.min >= members) snprintf(otherwise.text, sizeof otherwise.text, " --min %u", members - 1);
-    if (members <= b->k)
+    if (budget_mixes(b) && members < BAND_K_MIN + parities)
+        return fail(
+            EXIT_FAILED,
+            "%u voters may fail, and so many parity columns need at least %u storage members, but the cluster has "
+            "%u; add %s, or run `quorumfs copies %u`",
+            parities, BAND_K_MIN + parities, members,
+            counted(BAND_K_MIN + parities - members, "machine", "machines").text, members - 1);
+    if (!budget_mixes(b) && members <= b->k)
         return fail(EXIT_FAILED,
                     "parity gains nothing with %u copies on %u storage members; first %srun `quorumfs copies %u%s`, "
-                    "with which the data survives the loss of %s",
+                    "with which the data survives the loss of %s. Otherwise `quorumfs parity on --volumes` codes only "
+                    "the volumes with --parity, and other files keep their copies",
                     b->k, members, b->settings.copies == KV_COPIES_ALL ? "" : "add a machine, or ", members - 1,
                     otherwise.text, counted(members - 2, "member", "members").text);
-    if (band_equivalent(columns, members) >= b->k) return EXIT_OK;
+    if (columns + parities <= members) return EXIT_OK;
     return fail(EXIT_FAILED,
                 "%u data columns and %s need %u storage members, but the cluster has %u; add machines, or use "
                 "--columns %u",
-                columns, counted(b->k - 1, "parity column", "parity columns").text, columns + b->k - 1, members,
-                members + 1 - b->k);
+                columns, counted(parities, "parity column", "parity columns").text, columns + parities, members,
+                members - parities);
 }
 
 static int check_gain(const struct cluster_facts *f, struct budget b)
@@ -124,14 +141,22 @@ static int check_gain(const struct cluster_facts *f, struct budget b)
                 sized(with_copies).text, label.text, budget_columns(&b) ? "use --columns auto" : "add a machine");
 }
 
-static int check_layout(const struct cluster_facts *f, struct kv_parity wanted)
+static int check_layout(const struct cluster_facts *f, struct budget b, struct kv_parity wanted)
 {
-    const struct safety_view view = copies_view(f);
-    struct forecast_input in;
-    safety_input(&view, &in);
-    in.census.budget.settings.parity = wanted;
-    int code = check_members(&in.census.budget);
-    return code ? code : check_gain(f, in.census.budget);
+    b.settings.parity = wanted;
+    int code = check_members(&b);
+    return code ? code : check_gain(f, b);
+}
+
+/* Whoever has made a parity volume may take `parity on` to mean only that one. */
+static int check_scope(const struct admin *j, const struct parity_args *a, const struct budget *b)
+{
+    const struct status *leader = copies_view(&j->f).leader;
+    if (a->volumes && leader->format_level && strverscmp(leader->format_level, level_release(LEVEL_0_13)) < 0)
+        return fail(EXIT_FAILED, "--volumes needs release 0.13.0 on all members; `quorumfs status` shows the upgrade");
+    if (a->volumes || a->all || b->settings.parity.on || !b->has_parity_volume) return EXIT_OK;
+    return fail(EXIT_FAILED, "a volume has --parity; run `quorumfs parity on --volumes` to code only such volumes, or "
+                             "`quorumfs parity on --all` to code every file");
 }
 
 /* A change that only frees space is welcome on a full cluster. */
@@ -140,8 +165,11 @@ static int check_fit(const struct cluster_facts *f, const struct forecast_change
     const struct forecast before = preview_forecast(f, NULL), after = preview_forecast(f, proposal);
     if (!before.coded_bytes || after.limit_bytes >= before.limit_bytes) return EXIT_OK;
     if (!after.excess_bytes && after.writes >= before.writes) return EXIT_OK;
-    const struct words form =
+    struct words form =
         after.columns ? counted(after.columns, "data column", "data columns") : counted(after.copies, "copy", "copies");
+    if (after.codes_only_volumes)
+        snprintf(form.text, sizeof form.text, "%u copies and %u+%u columns", after.copies, after.columns,
+                 after.parities);
     return fail(EXIT_FAILED,
                 "the file data does not fit in %s, which hold at most %s. Nothing was changed; %s, or delete files and "
                 "the snapshots that retain them",
@@ -161,32 +189,65 @@ static void warn_of_risks(const struct forecast *after)
         buf_printf(&survivors, " and fewer of its holders are left,");
     notice(
         "warning: coded data survives the loss of %s, and needs %u machines to be read. If the majority is lost%s no "
-        "old file can be recovered, apart from tiny ones. With copies, each survivor gives back all that it holds. "
+        "old file%s can be recovered, apart from tiny ones. With copies, each survivor gives back all that it holds. "
         "Keep a backup or a standby",
-        counted(after->copies - 1, "member", "members").text, after->columns, (const char *)survivors.p);
+        counted(after->parities, "member", "members").text, after->columns, (const char *)survivors.p,
+        after->codes_only_volumes ? " of a volume with --parity" : "");
     buf_free(&survivors);
-    if (after->copies == 2)
+    if (after->parities == 1)
         notice("note: with one parity column, a bad sector during a repair loses data. Two are much safer; they need "
-               "3 copies and at least 4 storage members");
+               "3 copies and at least %s",
+               after->codes_only_volumes ? "5 voters" : "4 storage members");
+}
+
+static void note_alternatives(const struct cluster_facts *f, const struct budget *b, struct kv_copies settings,
+                              const struct forecast *after)
+{
+    settings.parity.volume_parities = 0;
+    const struct forecast all = preview_forecast(f, &(struct forecast_change){.settings = &settings, .ages = true});
+    if (!b->has_parity_volume)
+        notice("note: no volume has --parity yet; `quorumfs volume create PATH --parity` makes one");
+    if (all.columns && all.limit_bytes >= after->limit_bytes)
+        notice("note: `quorumfs parity on --all` needs no more space here, and holds %s when full, but no file keeps "
+               "its whole copies",
+               sized(all.limit_bytes).text);
+}
+
+static struct kv_parity wanted_parity(const struct parity_args *a, const struct budget *b)
+{
+    const struct kv_parity old = b->settings.parity;
+    struct kv_parity wanted = a->wanted;
+    if (!wanted.on) return wanted;
+    if (!a->columns) wanted.columns = old.columns;
+    if (!a->has_after) wanted.after_s = old.on ? old.after_s : KV_PARITY_AFTER_DEFAULT_S;
+    wanted.volume_parities = a->volumes ? kv_volume_parities(plan_count(b->voters), b->k)
+                             : a->all   ? 0
+                                        : old.volume_parities;
+    return wanted;
 }
 
 static int change(struct admin *j, const struct parity_args *a, struct kv_copies settings)
 {
-    const struct kv_parity old = settings.parity;
+    const struct safety_view view = copies_view(&j->f);
+    struct forecast_input in;
+    safety_input(&view, &in);
+    const struct budget *b = &in.census.budget;
     const bool on = a->wanted.on;
     const struct forecast_change proposal = {.settings = &settings, .ages = on};
-    settings.parity = a->wanted;
-    if (on && !a->columns) settings.parity.columns = old.columns;
-    if (on && !a->has_after) settings.parity.after_s = old.on ? old.after_s : KV_PARITY_AFTER_DEFAULT_S;
-    if (!on && !old.on && !a->dry_run) return EXIT_OK;
-    int code = on ? check_layout(&j->f, settings.parity) : EXIT_OK;
+    if (!on && !settings.parity.on && !a->dry_run) return EXIT_OK;
+    const bool sets_scope = a->volumes || (a->all && settings.parity.volume_parities);
+    settings.parity = wanted_parity(a, b);
+    int code = on ? check_scope(j, a, b) : EXIT_OK;
+    if (!code && on) code = check_layout(&j->f, *b, settings.parity);
     if (code) return code;
     const struct forecast after = preview_forecast(&j->f, &proposal);
     if (a->dry_run || !a->json) preview_print(j, &proposal);
     code = check_fit(&j->f, &proposal);
     if (!code && on) warn_of_risks(&after);
+    if (!code && settings.parity.volume_parities) note_alternatives(&j->f, b, settings, &after);
     if (code || a->dry_run) return code;
-    code = copies_change(j, kv_op_parity_set(settings.parity), "the parity", a->timeout_ms);
+    code = copies_change(j, (sets_scope ? kv_op_parity_scope : kv_op_parity_set)(settings.parity), "the parity",
+                         a->timeout_ms);
     return code ? code : admin_find_leader(j);
 }
 

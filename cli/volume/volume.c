@@ -21,7 +21,7 @@
 
 static const char usage[] =
     "usage: quorumfs volume create PATH [--size SIZE] [--files N] [--retained SIZE]\n"
-    "                              [--no-snapshots | --no-scheduled-snapshots] [--exclusive]\n"
+    "                              [--no-snapshots | --no-scheduled-snapshots] [--exclusive] [--parity]\n"
     "       quorumfs volume set PATH [--size SIZE] [--files N] [--retained SIZE] [--no-scheduled-snapshots]\n"
     "                           [--exclusive | --shared]\n"
     "       quorumfs volume release PATH [--force]\n"
@@ -51,7 +51,7 @@ struct args {
     const char *spec, *from;
     struct fs_amount limit;
     uint64_t retained, timeout_ms;
-    bool json, no_snapshots, unscheduled, exempt, absolute, no_limits, exclusive, force;
+    bool json, no_snapshots, unscheduled, exempt, absolute, no_limits, parity, exclusive, force;
     bool dry_run, no_undo, no_verify, discard;
 };
 
@@ -77,6 +77,8 @@ static const struct option_row options[] = {
     {"--exclusive", OPTION_ON, FIELD(exclusive), "let the containers of only one host use it at a time",
      .verbs = "create set"},
     {"--shared", OPTION_OFF, FIELD(exclusive), "let those of all hosts use it together", .verbs = "set"},
+    {"--parity", OPTION_ON, FIELD(parity), "let `parity on --volumes` code its files; only for a new volume",
+     .verbs = "create set"},
     {"--force", OPTION_ON, FIELD(force),
      "release: also accept the files of an unfinished volume; rollback: continue although programs hold locks",
      .verbs = "release rollback"},
@@ -124,6 +126,7 @@ static void print_row(const struct fs_volume *v, struct slice path, struct kv_vo
     kv_print_word(path, false);
     if (v->no_snapshots) fputs("  (no snapshots)", stdout);
     if (unscheduled) fputs("  (no scheduled snapshots)", stdout);
+    if (v->parity) fputs("  (parity)", stdout);
     if (v->exclusive) fputs("  (exclusive)", stdout);
     if (v->unfinished) fputs("  (unfinished)", stdout);
     if (holder.volume) {
@@ -146,6 +149,7 @@ static json_t *row_json(const struct fs_volume *v, struct slice path, struct kv_
                   "files", (json_int_t)v->used.files, "max_files", limit_json(v->limit.files), "unlinked_bytes",
                   (json_int_t)v->unlinked.bytes, "snapshots", !v->no_snapshots);
     json_object_set_new(row, "scheduled_snapshots", json_boolean(!v->no_snapshots && !unscheduled));
+    json_object_set_new(row, "parity", json_boolean(v->parity));
     json_object_set_new(row, "exclusive", json_boolean(v->exclusive));
     json_object_set_new(row, "unfinished", json_boolean(v->unfinished));
     json_t *name = holder.volume ? json_stringn((const char *)holder.mount.p, holder.mount.n) : json_null();
@@ -239,6 +243,18 @@ static int check_schedule_option(struct volumes *v, const char *path)
     return !err && found.volume.no_snapshots ? -EPROTO : err;
 }
 
+static void note_if_parity_is_off(struct volumes *v)
+{
+    const struct kv_op op = kv_op_copies_status();
+    struct kv_copies_status status;
+    struct buf reply = {0};
+    if (cli_call(&v->client, &op, v->timeout_ms, NULL, &reply) == 0 &&
+        kv_copies_status_decode(buf_slice(&reply), &status) == 0 && !status.settings.parity.on)
+        notice("note: parity is off, so the volume's files keep their copies until you run `quorumfs parity on "
+               "--volumes`");
+    buf_free(&reply);
+}
+
 /* A cluster that lacks the settings must refuse before anything has changed. */
 static int create_or_set(struct volumes *v, const struct args *a, const struct parsed_line *parsed, const char *path)
 {
@@ -246,7 +262,8 @@ static int create_or_set(struct volumes *v, const struct args *a, const struct p
                                                 (a->exempt ? FS_LIMIT_EXEMPT : 0) |
                                                 (a->unscheduled ? KV_UNSCHEDULED : 0),
                                        .retained = a->retained};
-    const struct fs_volume volume = {.limit = a->limit, .no_snapshots = a->no_snapshots, .exclusive = a->exclusive};
+    const struct fs_volume volume = {
+        .limit = a->limit, .no_snapshots = a->no_snapshots, .exclusive = a->exclusive, .parity = a->parity};
     const struct kv_op probe = {.code = KV_QUOTA_GET, .ino = FS_ROOT_INO, .flags = KV_QUOTA_SETTINGS};
     struct kv_op op = kv_op_quota_set(0, settings_given(parsed), settings);
     int err = settings_given(parsed) ? cli_call(&v->client, &probe, v->timeout_ms, NULL, NULL) : 0;
@@ -321,6 +338,7 @@ static int run(struct volumes *v, const struct args *a, const struct parsed_line
     if (verb == DELETE) err = volumes_remove_at(v, path, (struct kv_op){.code = KV_VOLUME_DELETE}, &why);
     if (verb == RELEASE || (verb == SET && sharing_given(parsed))) err = change_held(v, a, verb, path, &why);
     if (!err && (verb == CREATE || verb == SET)) err = create_or_set(v, a, parsed, path);
+    if (!err && a->parity) note_if_parity_is_off(v);
     if (!err) return kv_flush();
     if (why.n) {
         fail(EXIT_FAILED, "cannot %s %s: %s", parsed->verb_name, path, (const char *)why.p);
@@ -414,6 +432,10 @@ int cmd_volume(int argc, char **argv)
         return usage_error("volume", "--no-snapshots cannot be combined with --no-scheduled-snapshots");
     const char *given = parsed.count ? parsed.operands[0] : NULL;
     if (given ? !given[0] : parsed.verb != LIST) return usage_error("volume", "%s needs a PATH", parsed.verb_name);
+    if (parsed.verb == SET && a.parity)
+        return fail(EXIT_FAILED,
+                    "--parity is fixed when a volume is created; run `quorumfs volume create NEW --parity`, and "
+                    "move the files there with `mv`");
     if (parsed.verb == SET && !limits_given(&parsed) && !settings_given(&parsed) && !sharing_given(&parsed))
         return usage_error("volume", "set needs --size or --files, or another setting");
     if (a.absolute && !given) return usage_error("volume", "--absolute needs a PATH");
