@@ -64,7 +64,7 @@ workers.
 
 *--update* runs the files that are new, have failed or lack a result, and those whose size, mtime or
 contents have changed. Above 256 MiB, a new ctime or inode counts as new contents. All files run if the
-command, a *--set* or a *--file* has changed. A changed script that is not a *--file* causes a warning.
+command, a script that it names, a *--set* or a *--file* has changed; *--resume* is then refused.
 
 When all commands have ended, each result replaces its predecessor atomically and keeps its permissions, unless
 the command has made it more private or executable. A skipped input keeps its earlier results. The

@@ -15,7 +15,6 @@
 #include "mr/job/name_map.h"
 #include "mr/job/state/owner.h"
 #include "mr/each/results.h"
-#include "mr/job/warning.h"
 #include "mr/util.h"
 
 #define TAKEN_ATTEMPT 0xffffU /* the last number of epoch 0, which the scheduler never reaches */
@@ -124,8 +123,10 @@ static int for_each_leftover(const struct run *r, const char *output, leftover_f
 
 static bool has_same_command(const struct job *j, const struct leftover *old)
 {
-    if (old->file.job.update.recipe) return j->update.recipe == old->file.job.update.recipe;
-    return j->format.each && mr__each_command_hash(j) == mr__each_command_hash(&old->file.job);
+    const struct job *then = &old->file.job;
+    if (then->update.recipe)
+        return j->update.recipe == then->update.recipe && j->update.scripts == then->update.scripts;
+    return j->format.each && mr__each_command_hash(j) == mr__each_command_hash(then);
 }
 
 /* ---- refusing the new job ---- */
@@ -252,9 +253,6 @@ static int take_from(void *arg, const struct leftover *old)
     size_t left = old->finished_n;
     bool same = has_same_command(&r->job, old);
     for (uint32_t i = 0; same && i < old->file.plan.files_n; i++) left -= old->tasks[i].exists && plan_move(t, old, i);
-    if (t->moves.n && are_updates(&r->job, old) && r->job.update.scripts != old->file.job.update.scripts)
-        mr__warn(&r->plan.warnings, "the command's script has changed, but the finished files of an earlier run are "
-                                    "kept; name the script with --file to make them again");
     int rc = t->moves.n ? move_files(t) : 0;
     if (rc < 0)
         buf_printf(&r->why, "cannot take the finished files of %s: %s", old->path, err_text(rc));

@@ -169,10 +169,13 @@ static bool is_unchanged(struct comparison *c, const struct input_file *file, st
     if (!mr__manifest_find(c->run->update->manifest, mr__each_name(file), &e)) return false;
     if (e.recipe != j->update.recipe || e.version != mr__each_version(file)) return false;
     if (!mr__each_is_current(j, file, e.stamp, e.digest)) return false;
+    if (e.scripts != j->update.scripts) {
+        c->of_old_scripts++;
+        return false;
+    }
     struct slice rest = e.results;
     for (struct mr_made made; mr__made_next(&rest, &made);)
         if (!has_result(c, &made)) return false;
-    c->of_old_scripts += e.scripts != j->update.scripts;
     if (e.stamp == file->stamp && slice_eq(e.origin, origin)) return true;
     e.origin = origin;
     e.stamp = file->stamp; /* The next run need not read the file again. */
@@ -241,10 +244,8 @@ static void drop_unchanged(struct comparison *c, struct mr_ticker *ticker)
     omap_free(results);
     p->files_n = p->splits_n = c->run->job.maps = kept;
     if (c->of_old_scripts)
-        mr__warn(&p->warnings,
-                 "the command's script has changed, but the earlier results of %zu file%s are kept; name the script "
-                 "with --file to make them again whenever it changes",
-                 c->of_old_scripts, c->of_old_scripts == 1 ? "" : "s");
+        mr__say("the command's script has changed, so %zu file%s again", c->of_old_scripts,
+                c->of_old_scripts == 1 ? " runs" : "s run");
 }
 
 static uint64_t deleted_bytes(const struct run *r)
@@ -316,7 +317,10 @@ int mr__update_plan(struct run *r)
 
 int mr__update_resume(struct run *r)
 {
-    if (r->job.update.recipe == mr__fingerprint_recipe(&r->job)) return mr__update_open(r, r->place.output);
-    buf_printf(&r->why, "a --file has changed since this update began; repeat its command instead of resuming it");
+    if (r->job.update.recipe == mr__fingerprint_recipe(&r->job) &&
+        r->job.update.scripts == mr__fingerprint_scripts(&r->job))
+        return mr__update_open(r, r->place.output);
+    buf_printf(&r->why,
+               "a script or --file has changed since this update began; repeat its command instead of resuming it");
     return -ESTALE;
 }

@@ -23,7 +23,7 @@ int mr__fingerprint_record(const struct job *j, const struct jobdir *d, struct b
 /* Returns a hash of what makes an update run all files again: the command, --set and --file. It is never 0. */
 uint64_t mr__fingerprint_recipe(const struct job *j);
 
-/* Returns a hash of the scripts that the command of `mr each` names. Other named files may be its own logs. */
+/* The same for the scripts that the command of `mr each` names, but it may be 0. Other files may be its own logs. */
 uint64_t mr__fingerprint_scripts(const struct job *j);
 
 #endif

@@ -93,9 +93,19 @@ class Rules(UpdateCase):
         self.assertEqual(result("--", "cat", "{}", "word"), "atwo")
         self.update()
         self.assertEqual(self.update("--set=tag=x"), "abc")
-        script("convert", "exit 1")
-        self.update("--set=tag=x")
-        self.assertRegex(self.said, "script has changed.* 3 files")
+        script("convert", CONVERTER.replace("$tag", "!"))
+        self.assertEqual(self.update("--set=tag=x"), "abc")
+        self.assertIn("script has changed, so 3 files run again", self.said)
+        self.assertEqual(tree(), {"a": "a!", "b": "b!", "d": "/", "d/c": "c!"})
+        self.assertEqual(self.update("--set=tag=x"), "")
+
+    def test_a_failed_run_leaves_nothing_to_another_script(self) -> None:
+        write("in/b", "bad")
+        self.assertEqual(self.update(status=1), "ab")
+        script("convert", 'echo "${1##*/}" >> ran; echo new > "$2"')
+        self.assertIn("repeat its command", self.mr("each", "--resume=out", status=1))
+        self.assertEqual(self.update(), "abc")
+        self.assertEqual(tree(), {"a": "new", "b": "new", "d": "/", "d/c": "new"})
 
     def test_failed_files_keep_their_results_and_run_again(self) -> None:
         self.update()
