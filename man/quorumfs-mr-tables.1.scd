@@ -21,8 +21,8 @@ sort. With only *--where* or *--columns*, it copies the selected rows in their o
 # TABLE OPTIONS
 
 *--header*
-	Treat the first record of each file as a header, and also each row that equals it. Commands receive it once, at
-	the start of every split, and applications never do.
+	Treat the first record of each file as a header, and also each row that equals it. A row with its names in another
+	order or case fails the job. Commands receive the header at the start of every split, and applications never do.
 
 *--columns* _LIST_
 	Give a built-in mapper only these columns, by name or number.
@@ -191,7 +191,7 @@ hour:day..time joins columns.
 
 A row is bad if its time is uncertain: a number such as 240531, a zone such as CST, ET or Europe/Paris, a following -10,
 or a date without the time of day that the result needs. The job fails if a column counts in several units, or if only some of the
-numbers after its times can be zones. 0 is the start of 1970. A column of numbers such as 2024053108, which may be
+numbers after its times can be zones, or all are like +2. 0 is the start of 1970. A column of numbers such as 2024053108, which may be
 dates with an hour, fails the job.
 
 ## Sort keys

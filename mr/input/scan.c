@@ -1,6 +1,8 @@
 /* scan.c - see scan.h. Bit N of each mask stands for byte N of a block. */
 #include "mr/input/scan.h"
 
+#include <strings.h>
+
 #if defined(__SSE2__)
 #include <emmintrin.h>
 #elif defined(__aarch64__)
@@ -235,25 +237,37 @@ bool mr__may_have_groups(struct slice record, uint8_t mark)
     return has_any(found);
 }
 
-/* A candidate follows a LF, and has the first and the last byte of `start`. */
-INLINE vector may_start(const uint8_t *bytes, struct slice start)
+#define CASE_BIT ('a' - 'A')
+
+/* Compares the first and the last byte. */
+INLINE vector may_start(const uint8_t *bytes, struct slice name)
 {
-    return (load_vector(bytes - 1) == '\n') & (load_vector(bytes) == (int8_t)start.p[0]) &
-           (load_vector(bytes + start.n - 1) == (int8_t)start.p[start.n - 1]);
+    return ((load_vector(bytes) | CASE_BIT) == (int8_t)(name.p[0] | CASE_BIT)) &
+           ((load_vector(bytes + name.n - 1) | CASE_BIT) == (int8_t)(name.p[name.n - 1] | CASE_BIT));
 }
 
-size_t mr__find_line(struct slice text, size_t at, struct slice start)
+INLINE bool has_name_at(struct slice text, size_t at, struct slice name, uint8_t separator)
 {
-    if (at == 0 && text.n >= start.n && memcmp(text.p, start.p, start.n) == 0) return 0;
-    for (at += at == 0; at + BLOCK_BYTES + start.n <= text.n; at += BLOCK_BYTES) {
+    size_t end = at + name.n;
+    if (end < text.n && text.p[end] > '"' && text.p[end] != separator) return false;
+    return strncasecmp((const char *)text.p + at, (const char *)name.p, name.n) == 0;
+}
+
+size_t mr__find_name(struct slice text, size_t at, struct slice name, uint8_t separator)
+{
+    for (; at + BLOCK_BYTES + name.n <= text.n; at += BLOCK_BYTES) {
         const uint8_t *bytes = text.p + at;
-        vector a = may_start(bytes, start), b = may_start(bytes + sizeof a, start);
-        vector c = may_start(bytes + 2 * sizeof a, start), d = may_start(bytes + 3 * sizeof a, start);
+        vector a = may_start(bytes, name), b = may_start(bytes + sizeof a, name);
+        vector c = may_start(bytes + 2 * sizeof a, name), d = may_start(bytes + 3 * sizeof a, name);
         if (!has_any(a | b | c | d)) continue;
-        for (uint64_t left = mask_of(a, b, c, d); left; left &= left - 1)
-            if (memcmp(bytes + __builtin_ctzll(left), start.p, start.n) == 0) return at + (size_t)__builtin_ctzll(left);
+        struct block next = load_block(bytes + name.n);
+        uint64_t ends = mask_of(next.a <= '"', next.b <= '"', next.c <= '"', next.d <= '"') | matches(next, separator);
+        for (uint64_t left = mask_of(a, b, c, d) & ends; left; left &= left - 1) {
+            size_t found = at + (size_t)__builtin_ctzll(left);
+            if (has_name_at(text, found, name, separator)) return found;
+        }
     }
-    for (; at + start.n <= text.n; at++)
-        if (text.p[at - 1] == '\n' && memcmp(text.p + at, start.p, start.n) == 0) return at;
+    for (; at + name.n <= text.n; at++)
+        if ((text.p[at] | CASE_BIT) == (name.p[0] | CASE_BIT) && has_name_at(text, at, name, separator)) return at;
     return text.n;
 }

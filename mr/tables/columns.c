@@ -142,6 +142,17 @@ bool mr__headers_alike(struct dialect da, struct slice a, struct dialect db, str
     return alike && y.done;
 }
 
+bool mr__headers_share_names(struct dialect d, struct slice a, struct slice b)
+{
+    struct header_index first = {.dialect = d, .header = a}, second = {.dialect = d, .header = b};
+    const struct name_table *x = table_of(&first, true), *y = table_of(&second, true);
+    bool shares = x->count == y->count;
+    for (size_t i = 0; shares && i < x->count; i++) shares = slice_eq(x->names[i].name, y->names[i].name);
+    free_index(&first);
+    free_index(&second);
+    return shares;
+}
+
 /* ---- sort keys ---- */
 
 /* Matches NAME or NAME,NAME. */

@@ -29,6 +29,8 @@ char mr__take_name(const char **text, const char *stops, struct slice *name);
 bool mr__headers_equal(struct dialect d, struct slice a, struct slice b);
 /* The same for two dialects, and for names that differ in their letter case but leave no doubt. */
 bool mr__headers_alike(struct dialect da, struct slice a, struct dialect db, struct slice b);
+/* The same for names in any order and letter case. */
+bool mr__headers_share_names(struct dialect d, struct slice a, struct slice b);
 
 /* A key such as hour:ts, or hour:day..time for a time in several adjacent columns. */
 struct period_key {

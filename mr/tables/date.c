@@ -179,10 +179,17 @@ INLINE int half_of_day(struct scan word)
     return (skip(&word, 'm') || skip(&word, 'M')) && has_points == skip(&word, '.') && at_end(&word) ? half : 0;
 }
 
-INLINE bool starts_number(struct scan word)
+/* Classifies a word that is not read as a zone. People write zones as -5, +5.5 and +5.75 too, and +0 changes nothing.
+ */
+INLINE enum mr_time_suffix suffix_of(struct scan word)
 {
-    if (!skip(&word, '+')) skip(&word, '-');
-    return at_digit(&word);
+    bool has_sign = skip(&word, '+') || skip(&word, '-');
+    if (!at_digit(&word)) return MR_SUFFIX_NONE;
+    bool is_zero = *word.p++ == '0';
+    if (has_sign && is_zero && at_end(&word)) return MR_SUFFIX_NONE;
+    struct slice fraction = slice_of(word.p, left_in(&word));
+    bool fits = !fraction.n || slice_eq(fraction, slice_str(".5")) || slice_eq(fraction, slice_str(".75"));
+    return has_sign && !is_zero && fits ? MR_SUFFIX_EITHER : MR_SUFFIX_AMOUNT;
 }
 
 /* Returns true for the rest of "UTC +02:00". */
@@ -238,7 +245,8 @@ INLINE enum mr_time_fault read_clock(struct words *w, struct mr_time *out)
     bool is_last_offset = w->is_open && !next.is_open && (*word.p == '+' || *word.p == '-');
     bool may_be_other = next.rest.p != w->rest.p && !is_last_offset;
     int64_t zone = zone_of(word, may_be_other);
-    if (may_be_other && starts_number(word)) out->suffix = zone == MR_NO_ZONE ? MR_SUFFIX_AMOUNT : MR_SUFFIX_OFFSET;
+    if (may_be_other) out->suffix = suffix_of(word);
+    if (out->suffix && zone != MR_NO_ZONE) out->suffix = MR_SUFFIX_OFFSET;
     if (zone == MR_NO_ZONE && may_be_other) return spells_zone(*w) ? MR_TIME_BAD_ZONE : MR_TIME_VALID;
     if (zone >= MR_UNCLEAR_ZONE) return MR_TIME_BAD_ZONE;
     *w = next;

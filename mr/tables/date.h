@@ -22,8 +22,9 @@ enum mr_time_form {
     MR_TIME_NANOSECONDS,
 };
 
-/* What a number is that follows a time of day as a word of its own. */
-enum mr_time_suffix { MR_SUFFIX_NONE, MR_SUFFIX_OFFSET, MR_SUFFIX_AMOUNT };
+/* What a number is that follows a time of day as a word of its own. The time omits one such as +2, which may be either.
+ */
+enum mr_time_suffix { MR_SUFFIX_NONE, MR_SUFFIX_OFFSET, MR_SUFFIX_AMOUNT, MR_SUFFIX_EITHER };
 
 struct mr_time {
     int64_t minutes; /* in UTC, since a midnight before the year 0 */

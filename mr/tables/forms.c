@@ -10,8 +10,8 @@
 #define FIRST_ROLE 0x10000U
 #define SLOTS      ((2UL * MR_QUERY_ITEMS_MAX + 1) * MR_USES * MR_TRAITS) /* for each column of a summary */
 
-enum { HAS_PLACE = 1, HAS_NO_PLACE };    /* as the column */
-enum { LIKE_AN_HOUR = 1, ONLY_SECONDS }; /* the forms of MR_TRAIT_HOUR */
+enum { HAS_PLACE = 1, HAS_NO_PLACE }; /* as the column */
+enum { DOUBTFUL = 1, CERTAIN };       /* the forms of the later traits */
 
 void mr__forms_add(struct mr_forms *f, uint32_t slot, uint32_t form, struct slice cell)
 {
@@ -32,14 +32,16 @@ enum mr_time_fault mr__forms_note_time(struct mr_forms *f, uint32_t use, enum mr
 {
     if (fault && !time->may_be_hour) return fault;
     if (time->unit) mr__forms_note(f, use, MR_TRAIT_UNIT, time->unit, cell);
-    if (time->suffix) mr__forms_note(f, use, MR_TRAIT_ZONE, time->suffix, cell);
-    if (time->form == MR_TIME_SECONDS) mr__forms_note(f, use, MR_TRAIT_HOUR, fault ? LIKE_AN_HOUR : ONLY_SECONDS, cell);
+    if (time->suffix) mr__forms_note(f, use, MR_TRAIT_ZONE, 1 + (time->suffix == MR_SUFFIX_OFFSET), cell);
+    if (time->suffix >= MR_SUFFIX_AMOUNT)
+        mr__forms_note(f, use, MR_TRAIT_AMOUNT, time->suffix == MR_SUFFIX_EITHER ? DOUBTFUL : CERTAIN, cell);
+    if (time->form == MR_TIME_SECONDS) mr__forms_note(f, use, MR_TRAIT_HOUR, fault ? DOUBTFUL : CERTAIN, cell);
     return MR_TIME_VALID;
 }
 
 static void explain(const struct mr_evidence *first, const struct mr_evidence *other, struct buf *why)
 {
-    static const char *const options[MR_USES] = {"--sort-key", "--by", "--where"};
+    static const char *const options[MR_USES] = {"--sort-key", "--by", "--where", "--compute"};
     static const char *const problems[MR_TRAITS] = {
         [MR_TRAIT_KIND] = "which differ in their kind or sign and have no common order; correct the column, or add the "
                           "option t for times or b for the order of text, as in NAME:t",
@@ -48,17 +50,16 @@ static void explain(const struct mr_evidence *first, const struct mr_evidence *o
         [MR_TRAIT_UNIT] = "which count different units of time since 1970, or one of them is no time; write them as "
                           "dates, or name a placeholder with --missing",
         [MR_TRAIT_ZONE] = "and only one of these times is followed by a number that can be a zone; drop that field "
-                          "with --columns LIST --then"};
+                          "with --columns LIST --then",
+        [MR_TRAIT_HOUR] = "which may be a date with its hour or a count of seconds, and no other row shows which; "
+                          "write it as 2024-05-31T08:00",
+        [MR_TRAIT_AMOUNT] = "and a number after that time which may be its zone or an amount; write a zone with two "
+                            "digits, as in --map \"sed 's/ +2 / +02 /'\" --reducers 0 --then, or drop that field with "
+                            "--columns LIST --then"};
     uint32_t slot = first->role - FIRST_ROLE;
     buf_printf(why, "the column of %s has ", options[slot / MR_TRAITS % MR_USES]);
-    if (first == other)
-        buf_printf(why,
-                   "'%s', which may be a date with its hour or a count of seconds, and no other row shows which; write "
-                   "it as 2024-05-31T08:00",
-                   text_show(slice_str(first->example.cell)).text);
-    else
-        buf_printf(why, "both '%s' and '%s', %s", text_show(slice_str(first->example.cell)).text,
-                   text_show(slice_str(other->example.cell)).text, problems[slot % MR_TRAITS]);
+    if (first != other) buf_printf(why, "both '%s' and ", text_show(slice_str(first->example.cell)).text);
+    buf_printf(why, "'%s', %s", text_show(slice_str(other->example.cell)).text, problems[slot % MR_TRAITS]);
 }
 
 /* From 2033 to 2036, one count of seconds in a hundred looks like a date and an hour. */
@@ -68,11 +69,12 @@ bool mr__forms_explain(const struct mr_evidence *all, size_t count, const struct
     for (const struct mr_evidence *e = all; !found && e < all + count; e++) {
         uint32_t slot = e->role - FIRST_ROLE;
         if (slot >= SLOTS) continue;
-        if (!first[slot] || (slot % MR_TRAITS == MR_TRAIT_HOUR && e->sign == ONLY_SECONDS)) first[slot] = e;
-        if (slot % MR_TRAITS != MR_TRAIT_HOUR && first[slot]->sign != e->sign) found = e;
+        bool must_agree = slot % MR_TRAITS < MR_TRAIT_HOUR;
+        if (!first[slot] || (!must_agree && e->sign == CERTAIN)) first[slot] = e;
+        if (must_agree && first[slot]->sign != e->sign) found = e;
     }
-    for (size_t slot = MR_TRAIT_HOUR; !found && slot < SLOTS; slot += MR_TRAITS)
-        if (first[slot] && first[slot]->sign == LIKE_AN_HOUR) found = first[slot];
+    for (size_t slot = 0; !found && slot < SLOTS; slot++)
+        if (slot % MR_TRAITS >= MR_TRAIT_HOUR && first[slot] && first[slot]->sign == DOUBTFUL) found = first[slot];
     if (found) explain(first[found->role - FIRST_ROLE], found, why);
     *place = found && found->column == HAS_PLACE ? &found->example.place : NULL;
     free((void *)first);

@@ -12,14 +12,16 @@ struct mr_evidence;
 struct mr_place;
 
 /* Journals store the values of both enumerations. */
-enum mr_use { MR_USE_SORT_KEY, MR_USE_PERIOD, MR_USE_CONDITION, MR_USES };
+enum mr_use { MR_USE_SORT_KEY, MR_USE_PERIOD, MR_USE_CONDITION, MR_USE_FIGURE, MR_USES };
 
 enum mr_trait {
     MR_TRAIT_KIND,  /* a date, a time of day, a number, or a number with a certain sign */
     MR_TRAIT_WIDTH, /* of a number that is compared as text */
     MR_TRAIT_UNIT,  /* of a count since 1970 */
-    MR_TRAIT_ZONE,  /* enum mr_time_suffix */
-    MR_TRAIT_HOUR,  /* whether a count of seconds looks like 2024053108 */
+    MR_TRAIT_ZONE,  /* whether the number after a time is read as its zone */
+    /* From here on, a cell is doubtful or certain, and one certain cell decides for its column. */
+    MR_TRAIT_HOUR,   /* A count of seconds looks like 2024053108. */
+    MR_TRAIT_AMOUNT, /* The amount after a time looks like the zone +2. */
     MR_TRAITS
 };
 
@@ -46,7 +48,7 @@ static inline void mr__forms_note(struct mr_forms *f, uint32_t use, enum mr_trai
         mr__forms_add(f, slot, form, cell);
 }
 
-/* Takes the result of mr__time_read(), and returns the fault that remains if other rows decide on 2024053108. */
+/* Takes the result of mr__time_read(), and returns the fault that remains if other rows decide on doubtful cells. */
 enum mr_time_fault mr__forms_note_time(struct mr_forms *f, uint32_t use, enum mr_time_fault fault,
                                        const struct mr_time *time, struct slice cell);
 

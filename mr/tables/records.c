@@ -1,9 +1,12 @@
 /* records.c - see records.h. */
 #include "mr/tables/records.h"
 
+#include "mr/input/blanks.h"
 #include "mr/input/decode.h"
 #include "mr/input/diagnose.h"
 #include "mr/input/scan.h"
+#include "mr/tables/columns.h"
+#include "mr/tables/query.h"
 #include "mr/util.h"
 
 #define BOM_FIRST_BYTE 0xef
@@ -16,15 +19,18 @@ static void skip(struct mr_records *r, size_t bytes)
     r->at += bytes;
 }
 
-/* A line inside a quoted field starts no record. `start` is that of an earlier record, and is moved up to `at`. */
-static bool starts_record(const struct mr_records *r, size_t *start, size_t at)
+/* Returns the start of the record that has the byte at `at`. `start` is that of the same record or an earlier one. */
+static size_t start_of_record(const struct mr_records *r, size_t start, size_t at)
 {
-    if (at && r->rest.p[at - 1] != '\n') return false;
-    if (!mr__split_may_quote_lines(r->in)) return true;
-    struct slice rest = slice_after(r->rest, *start);
-    for (struct format_record record; *start < at && mr__format_record(mr__split_format(r->in), &rest, &record);)
-        *start += record.raw.n;
-    return *start == at;
+    struct slice rest = slice_after(r->rest, start);
+    struct format_record record;
+    if (!mr__split_may_quote_lines(r->in)) {
+        const uint8_t *lf = memrchr(rest.p, '\n', at - start);
+        return lf ? (size_t)(lf - r->rest.p) + 1 : start;
+    }
+    while (mr__format_record(mr__split_format(r->in), &rest, &record) && start + record.raw.n <= at)
+        start += record.raw.n;
+    return start;
 }
 
 static size_t find_mark(const struct mr_records *r)
@@ -32,46 +38,73 @@ static size_t find_mark(const struct mr_records *r)
     size_t at = 0;
     if (r->is_ascii || !mr__split_is_text(r->in)) return r->rest.n;
     for (size_t start = 0; (at += mr__find(slice_after(r->rest, at), BOM_FIRST_BYTE)) < r->rest.n; at++)
-        if (mr__bom_length(slice_after(r->rest, at)) && starts_record(r, &start, at)) break;
+        if (mr__bom_length(slice_after(r->rest, at)) && (start = start_of_record(r, start, at)) == at) break;
     return at;
 }
 
-/* Returns the offset of a further header within the first `length` bytes, or `length`. */
-static size_t find_header(const struct mr_records *r, struct slice header, size_t length)
+/* Returns a long part of the header that any other spelling of it has too, at the end of a cell. */
+static struct slice clue_of(struct dialect d, struct slice header)
+{
+    struct slice best = {0};
+    for (size_t start = 0, end = 0; end <= header.n; end++) {
+        if (end < header.n && header.p[end] > '"' && header.p[end] != d.separator) continue;
+        if (end - start > best.n) best = slice_sub(header, start, end - start);
+        start = end + 1;
+    }
+    return best.n ? best : header;
+}
+
+/* It does not depend on the order, case, quotes or padding of the cells. */
+static size_t checksum_of(struct dialect d, struct slice record)
+{
+    size_t sum = 0;
+    for (size_t i = 0; i < record.n; i++)
+        sum += record.p[i] > '"' && record.p[i] != d.separator ? record.p[i] | ' ' : 0;
+    return sum;
+}
+
+enum likeness { OTHER_ROW, SAME_HEADER, SAME_NAMES };
+
+/* A single name in another case may well be data. */
+static enum likeness compare_with_header(const struct mr_records *r, struct slice record)
 {
     const struct format *f = mr__split_format(r->in);
-    struct slice text = slice_of(r->rest.p, length);
-    if (header.n == 0) return length;
-    for (size_t at = 0, start = 0; (at = mr__find_line(text, at, header)) < length; at++) {
-        struct format_record record;
-        struct slice rest = slice_after(r->rest, at);
-        if (starts_record(r, &start, at) && mr__format_record(f, &rest, &record) && record.text.n == header.n)
-            return at;
+    struct dialect d = mr__input_dialect(f);
+    struct buf squeezed = {0};
+    struct slice header;
+    mr__split_header_text(r->in, &header);
+    if (mr__divides_at_blanks(f)) {
+        mr__blanks_squeeze(d, record, &squeezed);
+        record = buf_slice(&squeezed);
     }
-    return length;
+    enum likeness likeness = OTHER_ROW;
+    if (mr__headers_equal(d, header, record))
+        likeness = SAME_HEADER;
+    else if (mr__fields_filled(d, header) > 1 && mr__headers_share_names(d, header, record))
+        likeness = SAME_NAMES;
+    buf_free(&squeezed);
+    return likeness;
 }
 
-/* Of the programs that export a table, some quote every name and others none. */
-static void make_twin(struct mr_records *r)
+/* Returns the offset of the next record with the names of the header, or else that of the next mark. */
+static size_t find_header(const struct mr_records *r)
 {
-    struct dialect d = mr__input_dialect(mr__split_format(r->in));
-    struct slice header = mr__split_written_header(r->in);
-    if (!d.csv || !header.n) return;
-    if (mr__find(header, '"') < header.n) {
-        struct slice bare = mr__fields_unquote(d, header, &r->twin);
-        if (mr__fields_count(d, bare) != mr__fields_count(d, header)) buf_clear(&r->twin);
-        return;
+    const struct format *f = mr__split_format(r->in);
+    struct dialect d = mr__input_dialect(f);
+    struct slice text = slice_of(r->rest.p, (size_t)(r->mark - r->at)), header;
+    if (!mr__split_header_text(r->in, &header) || header.n == 0) return text.n;
+    struct slice clue = clue_of(d, header);
+    size_t checksum = checksum_of(d, header);
+    for (size_t start = 0, at; (at = mr__find_name(text, start, clue, d.separator)) < text.n;) {
+        struct format_record record;
+        start = start_of_record(r, start, at);
+        struct slice rest = slice_after(text, start);
+        mr__format_record(f, &rest, &record);
+        if (checksum_of(d, record.text) == checksum && compare_with_header(r, record.text)) return start;
+        start += record.raw.n;
     }
-    put_u8(&r->twin, '"');
-    for (size_t i = 0; i < header.n; i++)
-        if (header.p[i] == d.separator)
-            buf_printf(&r->twin, "\"%c\"", d.separator);
-        else
-            put_u8(&r->twin, header.p[i]);
-    put_u8(&r->twin, '"');
+    return text.n;
 }
-
-static void find_twin(struct mr_records *r) { r->twin_at = r->at + find_header(r, buf_slice(&r->twin), r->rest.n); }
 
 static int refill(struct mr_records *r, struct buf *why)
 {
@@ -81,28 +114,29 @@ static int refill(struct mr_records *r, struct buf *why)
     r->is_ascii = text_ascii_prefix(r->rest) == r->rest.n;
     r->has_invalid_text = !r->is_ascii && mr__split_is_text(r->in) && text_valid_prefix(r->rest) < r->rest.n;
     r->mark = r->at + find_mark(r);
-    if (!r->twin.n) make_twin(r);
-    find_twin(r);
     return 1;
 }
 
-/* Returns the length of the next chunk, or 0 after it has skipped a mark or a header. */
-static size_t measure(struct mr_records *r)
+/* Skips the mark or the header that comes next. */
+static int skip_joint(struct mr_records *r)
 {
+    struct format_record header;
     if (r->at == r->mark) {
         skip(r, mr__bom_length(r->rest));
         r->mark = r->at + find_mark(r);
-        if (r->twin_at < r->at || (r->twin.n && mr__starts_with(r->rest, buf_slice(&r->twin)))) find_twin(r);
         return 0;
     }
-    size_t length = find_header(r, mr__split_written_header(r->in), (size_t)(min_u64(r->mark, r->twin_at) - r->at));
-    if (length) return length;
-    struct format_record header;
-    if (r->headers++ == 0) r->first_header = r->at;
     mr__format_record(mr__split_format(r->in), &r->rest, &header);
+    if (compare_with_header(r, header.text) == SAME_NAMES) {
+        mr__split_locate(r->in, r->path, r->at, &r->failure);
+        buf_printf(&r->failure,
+                   ": '%s' has the names of the header in another order or case; give the tables as separate files "
+                   "and name their columns, or rename a column if this row is data",
+                   text_show(header.text).text);
+        return r->error = -EINVAL;
+    }
+    if (r->headers++ == 0) r->first_header = r->at;
     r->at += header.raw.n;
-    if (r->mark < r->at) r->mark = r->at + find_mark(r);
-    if (r->twin_at < r->at) find_twin(r);
     return 0;
 }
 
@@ -115,7 +149,8 @@ int mr__records_next(struct mr_records *r, struct slice *chunk, uint64_t *offset
     do {
         int rc = r->rest.n ? 1 : refill(r, why);
         if (rc <= 0) return rc;
-        length = has_rows(f) ? measure(r) : r->rest.n;
+        length = has_rows(f) ? find_header(r) : r->rest.n;
+        if (length == 0 && has_rows(f) && skip_joint(r) < 0) return r->error;
     } while (length == 0 && has_rows(f));
     *chunk = slice_of(r->rest.p, length);
     *offset = r->at;

@@ -1,5 +1,7 @@
 /* records.h - gives a mapper the chunks of its split, without what joining files with cat leaves between their rows:
- * a further header, and a byte order mark at the start of a line. A chunk ends before either, so offsets stay right. */
+ * a further header, and a byte order mark at the start of a line. A chunk ends before either, so offsets stay right.
+ *
+ * A header with its names in another order is an error, because the rows below it may lie in other splits. */
 #ifndef QFS_MR_TABLES_RECORDS_H
 #define QFS_MR_TABLES_RECORDS_H
 
@@ -7,9 +9,10 @@
 
 #define MR_NO_TOTALS UINT64_MAX
 
-/* The caller sets the first field, and zeroes the others. */
+/* The caller sets the first two fields, and zeroes the others. */
 struct mr_records {
     struct split_reader *in;
+    const char *path; /* for messages */
 
     /* Of the last chunk: */
     uint64_t taken;  /* as in mr__split_taken() */
@@ -25,8 +28,6 @@ struct mr_records {
     struct slice rest;              /* of the reader's chunk */
     uint64_t at;                    /* its offset */
     uint64_t mark;                  /* the offset of its next byte order mark, or of its end */
-    struct buf twin;                /* the header without its quotes, or with quotes if it has none */
-    uint64_t twin_at;               /* the offset of the next one, or of the chunk's end */
 };
 
 /* Works like mr__split_next(). */

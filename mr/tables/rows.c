@@ -94,8 +94,8 @@ int mr__rows_open(struct mr_rows *r, struct buf *why)
     *r->forms = (struct mr_forms){.account = mr__reads_table(r->task->format) ? r->account : NULL, .place = &r->place};
     r->style = f->table.layout.numbers || !mr__reads_table(f) ? f->table.layout.numbers : NUMBERS_FOUND;
     if (mr__split_header_text(r->in, &header)) r->width = mr__fields_count(r->dialect, header);
-    r->records = xcalloc(1, sizeof *r->records);
-    r->records->in = r->in;
+    r->records = xmalloc(sizeof *r->records);
+    *r->records = (struct mr_records){.in = r->in, .path = r->task->path};
     if (reads_json(r)) r->style = NUMBERS_UNCHANGED;
     header = mr__rows_names(r);
     r->missing = mr__missing_new(query_of(r) ? query_of(r)->missing : NULL, r->dialect, header);
@@ -134,7 +134,6 @@ int mr__rows_close(struct mr_rows *r, int rc, struct buf *why)
         rc = r->records->error;
     }
     buf_free(&r->records->failure);
-    buf_free(&r->records->twin);
     free(r->records);
     free(r->columns);
     for (size_t i = 0; i < sizeof buffers / sizeof *buffers; i++) buf_free(buffers[i]);

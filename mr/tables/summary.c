@@ -44,6 +44,7 @@ static enum mr_time_fault take_time(struct summary *s, size_t index, struct slic
     struct slice rest = mr__selection_after(s->context->selection, index);
     struct mr_time time;
     enum mr_time_fault fault = mr__time_read(*cell, s->context->rows->dialect.separator == ' ' ? &rest : NULL, &time);
+    if (!fault) mr__forms_note_time(s->context->rows->forms, mr__use(MR_USE_FIGURE, index), fault, &time, *cell);
     if (fault || time.taken == 0) return fault;
     buf_clear(&s->time);
     put_bytes(&s->time, *cell);

@@ -55,7 +55,7 @@ struct split_reader {
         uint64_t from, to; /* the split in the file's bytes; `to` is 0 unless it is a part of a stream */
         bool is_ahead;     /* The reader has yet to reach it, and `end` is its start. */
     } share;
-    struct buf header, written_header, warnings;
+    struct buf header, warnings;
     struct csv_scan csv;  /* of the last window */
     bool checked_conversion;
     bool has_failed;
@@ -128,7 +128,6 @@ static void free_reader(struct split_reader *r)
     mr__source_close(&r->source);
     buf_free(&r->buf);
     buf_free(&r->header);
-    buf_free(&r->written_header);
     buf_free(&r->table.head);
     buf_free(&r->warnings);
     free(r->planned);
@@ -223,7 +222,6 @@ static int take_header(struct split_reader *r, struct buf *why)
     int rc = next_chunk(r, &chunk, &off, why);
     if (rc <= 0) return rc;
     mr__format_record(r->format, &chunk, &first);
-    put_bytes(&r->written_header, first.text);
     if (mr__divides_at_blanks(r->format)) {
         mr__blanks_squeeze(mr__input_dialect(r->format), first.text, &r->header);
         put_u8(&r->header, '\n');
@@ -245,7 +243,6 @@ static int fetch_header(struct split_reader *r, struct buf *why)
     int rc = mr__split_open(r->planned, 0, 1, r->format, &first, why);
     if (rc < 0) return rc;
     put_bytes(&r->header, mr__split_header(first));
-    put_bytes(&r->written_header, mr__split_written_header(first));
     if (first->table.layout.line) {
         r->table.layout = first->table.layout;
         adopt_layout(r);
@@ -684,7 +681,6 @@ bool mr__split_is_compressed(const struct split_reader *r) { return r->source.pa
 bool mr__split_is_text(const struct split_reader *r) { return r->source.text; }
 const struct format *mr__split_format(const struct split_reader *r) { return r->format; }
 struct slice mr__split_header(const struct split_reader *r) { return buf_slice(&r->header); }
-struct slice mr__split_written_header(const struct split_reader *r) { return buf_slice(&r->written_header); }
 struct slice mr__split_warnings(const struct split_reader *r) { return buf_slice(&r->warnings); }
 
 const struct layout *mr__split_layout(const struct split_reader *r) { return &r->table.layout; }

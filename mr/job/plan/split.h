@@ -176,8 +176,6 @@ struct input_file mr__split_file(const struct split_reader *r);
 struct slice mr__split_header(const struct split_reader *r);
 /* The same without its line end. Returns false if there is none. */
 bool mr__split_header_text(const struct split_reader *r, struct slice *text);
-/* The same with its runs of blanks. It is empty if there is none. */
-struct slice mr__split_written_header(const struct split_reader *r);
 /* In the first split of a file, returns where the header starts. */
 uint64_t mr__split_header_offset(const struct split_reader *r);
 /* Describes the position of a record for a message: "PATH, line N", or "PATH, byte N" if that is cheaper by far. */

@@ -29,11 +29,31 @@ class Tables(JobCase):
             self.assertEqual(self.job(*CSV, "--map=sed 1d", "--reducers=0").decode(), ROWS * count)
 
     def test_a_further_header_may_differ_in_its_quotes(self):
-        for first, later in ("town,units", '"town","units"'), ('"town","units"', "town,units"):
+        for first, later in (("town,units", '"town","units"'), ('"town","units"', "town,units"),
+                             ("town,units", '"town", units ')):
             write("in", f"{first}\n{ROWS}" + f"{later}\n{ROWS}{later}\n{first}\n" * 2)
             for size in "--split-size=1M", "--split-size=111":
                 self.assertEqual(self.job(*CSV, "--by=town", size).decode(), "Köln\t120\n")
                 self.assertEqual(counters()["table_rows_header"], 7)
+
+    def test_a_further_header_in_another_order_ends_the_job(self):
+        for later in "units,town", '"units","town"\r', "\ufeffunits, town", "Units,Town", "TOWN,UNITS":
+            write("in", f"town,units\n{ROWS}{later}\n" + "2,7\n" * 40)
+            for job in TOTAL, (*CSV, "--by=town", "--split-size=111"), (*TOTAL, "--skip-bad=99"), (*CSV, *CAT):
+                self.refused("line 42.* has the names of the header.*separate files", *job)
+        write("in", "town  units\nBonn  1\nunits town\n2  7\n")
+        self.refused("line 3.* has the names of the header", "--header", "--field-separator=blanks", "--by=town")
+        write("in", 'town,"sold\nunits"\nBonn,1\n"sold\nunits",town')
+        self.refused("line 4.* has the names of the header", *CSV, "--by=town")
+        write("in", f"town,units\n{ROWS}")
+        write("rest", "units,town\n2,Köln\n")
+        self.assertEqual(self.job("--input=rest", *TOTAL).decode(), "Köln\t42\n")
+
+    def test_a_row_may_have_some_names_of_the_header(self):
+        write("in", "town,units\n" + "units,units\nunits,wont\ntown,town\n" * 40)
+        self.assertEqual(self.job(*CSV, "--by=town"), b"town\t40\nunits\t80\n")
+        write("in", "id\nID\n")
+        self.assertEqual(self.job(*CSV, "--by=id"), b"ID\t1\n")
 
     def test_a_space_may_precede_the_quotes_of_a_name_or_number(self):
         write("in", '"town", "units"\n"a", "10"\n"b", "9"\n"a", 11\n')
@@ -58,12 +78,25 @@ class Tables(JobCase):
 
     def test_a_zone_after_a_time_is_not_ignored(self):
         job = "--field-separator=blanks", "--by=minute:1"
-        for zone, utc in ("+5:30", "06:30"), ("-5:00", "17:00"), ("-1", "12:00"), ("Started at Standard Time", "12:00"):
+        for zone, utc in ("+5:30", "06:30"), ("-5:00", "17:00"), ("+0", "12:00"), ("Started at Standard Time", "12:00"):
             write("in", f"2024-05-31 12:00:00 {zone} text\n")
             self.assertEqual(self.job(*job).decode(), f"2024-05-31T{utc}\t1\n")
         for zone in "W. Europe Standard Time", "Tokyo Standard Time", "(British Summer Time)":
             write("in", f"2024-05-31 12:00:00 {zone} text\n")
             self.refused("not a time with a certain zone", *job)
+
+    def test_a_signed_digit_after_a_time_is_an_amount_only_beside_others(self):
+        blanks = "--field-separator=blanks"
+        for first, second in ("+2", "+2"), ("-5", "-4"), ("+0", "+1"), ("+5.5", "text"):
+            write("in", f"2024-05-31 12:00:00 {first} a\n2024-05-31 12:30:00 {second} b\n")
+            for use in "--by=hour:1", "--where=1<2024-05-31T11:00", "--sort-key=1,1t", "--compute=min:1":
+                self.refused("may be its zone or an amount", blanks, use, "--skip-bad=2")
+        self.assertEqual(self.job(blanks, "--columns=1,2", "--then", blanks, "--by=hour:1"), b"2024-05-31T12:00\t2\n")
+        write("in", "2024-05-31 12:00:00 +2 a\n")
+        self.assertEqual(self.job("--map=sed 's/ +2 / +02 /'", "--reducers=0", "--then", blanks, "--by=hour:1"),
+                         b"2024-05-31T10:00\t1\n")
+        write("in", "2024-05-31 12:00:00 +2 a\n" * 40 + "2024-05-31 12:30:00 37 b\n")
+        self.assertEqual(self.job(blanks, "--by=hour:1", "--split-size=111"), b"2024-05-31T12:00\t41\n")
 
     def test_an_empty_mount_point_among_the_inputs_keeps_the_output(self):
         for name in "in", "disk/a":

@@ -1,5 +1,6 @@
 /* Compares the vector scanner with a reader that looks at one byte at a time. It needs only scan.c, so that a cross
  * compiler can build it alone. */
+#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -129,15 +130,18 @@ static size_t compare(struct dialect d, struct slice text)
     return records || !d.csv ? taken : 0;
 }
 
-static void compare_search(struct slice text)
+static void compare_search(struct slice text, uint8_t separator)
 {
     if (text.n == 0) return;
     size_t from = draw(2) * draw(text.n), at = from, first = draw(text.n);
-    while (first && text.p[first - 1] != '\n') first--;
-    struct slice start = slice_of(text.p + first, 1 + draw(min_u64(text.n - first, 80)));
-    while (at + start.n <= text.n && ((at && text.p[at - 1] != '\n') || memcmp(text.p + at, start.p, start.n) != 0))
-        at++;
-    expect(mr__find_line(text, from, start) == (at + start.n <= text.n ? at : text.n));
+    struct slice name = slice_of(text.p + first, 1 + draw(min_u64(text.n - first, draw(2) ? 4 : 80)));
+    for (; at + name.n <= text.n; at++) {
+        uint8_t next = at + name.n < text.n ? text.p[at + name.n] : '\n';
+        size_t same = 0;
+        while (same < name.n && tolower(text.p[at + same]) == tolower(name.p[same])) same++;
+        if (same == name.n && (next <= '"' || next == separator)) break;
+    }
+    expect(mr__find_name(text, from, name, separator) == (at + name.n <= text.n ? at : text.n));
 }
 
 int main(void)
@@ -150,7 +154,7 @@ int main(void)
         uint8_t *exact = malloc(n + !n); /* A sanitizer then notices each read beyond the text. */
         expect(exact);
         taken += compare(d, slice_of(memcpy(exact, text, n), n));
-        compare_search(slice_of(exact, n));
+        compare_search(slice_of(exact, n), d.separator);
         free(exact);
     }
     expect(taken > 5UL * ROUNDS);
