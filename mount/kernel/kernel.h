@@ -98,6 +98,7 @@ struct notice {
     dev_t advise; /* likewise; turn off the read-ahead of the caller's descriptors */
     pid_t caller;
     uint64_t fills, version;     /* for pages__dropped() */
+    uint64_t serial;             /* tells `done` which sweep or write has sent the notice */
     struct request *request;     /* waits for the notice; NULL if there is none or it was cancelled */
     int (*run)(const void *arg); /* if not NULL: other work that can wait for this mount; returns the status */
     const void *arg;

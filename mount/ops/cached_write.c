@@ -150,14 +150,14 @@ void mount__op_retrieve_reply(fuse_req_t req, void *cookie, fuse_ino_t ino, off_
 /* An empty reply must mean that the page is missing, so the size has to reach it. A raiser that sleeps has set it. */
 static void retrieve_last_page(struct mount *m, const struct notice *notice)
 {
-    struct request *r = find_waiting(m, notice->ino, notice->version);
+    struct request *r = find_waiting(m, notice->ino, notice->serial);
     mount__node_unpin(m, notice->node);
     if (!r) return;
     if (notice->status < 0 || notice->timed_out) return review_later(r);
     const uint64_t off = last_page_of(r);
     const pid_t raiser = r->node->pages.raiser;
     if (r->node->pages.size_min <= off && (!raiser || proc_is_runnable(raiser))) return raise_size(r);
-    void *cookie = (void *)(uintptr_t)notice->version; /* NOLINT(performance-no-int-to-ptr) */
+    void *cookie = (void *)(uintptr_t)notice->serial; /* NOLINT(performance-no-int-to-ptr) */
     if (fuse_lowlevel_notify_retrieve(m->se, notice->id, end_of(r) - off, (off_t)off, cookie) != 0) review_later(r);
 }
 
@@ -182,7 +182,7 @@ static void review_drop(struct timer *timer)
                                          .off = off,
                                          .len = last_page_of(r) - off,
                                          .extends = true,
-                                         .version = r->overwrite.serial,
+                                         .serial = r->overwrite.serial,
                                          .done = retrieve_last_page});
 }
 
