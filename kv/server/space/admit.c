@@ -237,48 +237,85 @@ static bool could_free(struct kv__orphans orphans, uint64_t bytes)
     return orphans.uncounted || (orphans.held.bytes && orphans.held.bytes >= bytes);
 }
 
+/* What may still give a change the space that it lacks. */
+struct prospects {
+    struct kv__space_lack lack;
+    struct budget_balance balance;
+    uint64_t useful, died; /* the bytes that would help, and those that have just become dead */
+    bool releases;         /* Connected mounts may release deleted files. */
+    bool mount_suffices;   /* So may a mount that is expected, and no snapshot would have to go. */
+    bool frees;            /* Work that frees space is in progress. */
+    bool reuses;           /* It is worth waiting for that work, or for the logs. */
+    bool snapshots;        /* Scheduled snapshots may retain the space. */
+};
+
 /* Less than a segment frees nothing on a disk, but a reservation ends with its file. */
+static void consider_orphans(struct applicant *a, struct prospects *p)
+{
+    const struct fs *fs = &a->server->store->fs;
+    const uint64_t lacking = plan_minus(fs_reserved(fs) ? p->lack.bytes : p->useful, p->died);
+    const uint64_t beyond_snapshots = plan_minus(lacking, fs_snapshot_totals(fs).retained);
+    a->orphans = kv__orphans_count(a->conn, 0);
+    a->counted = 0;
+    const struct kv__orphans expected = kv__orphans_expected(a->server);
+    p->releases = could_free(a->orphans, beyond_snapshots);
+    p->mount_suffices = could_free(expected, lacking);
+    a->expects_mount = could_free(expected, beyond_snapshots);
+    if (p->mount_suffices) end_wait(a); /* The deadlines begin once that mount is here. */
+}
+
+static void consider_reuse(const struct applicant *a, struct prospects *p)
+{
+    struct kv_server *s = a->server;
+    /* The deletion of a snapshot starts the wait again, or it could be in vain for a change that has waited long. */
+    bool patient = time_waited(a) < REUSE_NS || a->now < kv__snapshots_reclaim_until(s);
+    const bool has_room = p->lack.may_fit && !p->balance.placing;
+    const bool moves = kv__reclaim_may_free(kv__defrag_reclaim(s), p->useful);
+    p->frees = moves || p->balance.rearranging || fs_unswept(&s->store->fs) || kv__defrag_may_free(s, a->op->ino);
+    patient |= has_room && !p->balance.keeps_snapshots && p->lack.compacts && time_waited(a) < COMPACTION_NS;
+    patient |= moves && kv__reclaim_is_advancing(kv__defrag_reclaim(s));
+    p->reuses = (p->died >= p->useful || has_room || p->frees) && patient;
+}
+
+static struct prospects prospects_of(struct applicant *a, struct kv__space_lack lack)
+{
+    struct kv_server *s = a->server;
+    struct prospects p = {
+        .lack = lack, .useful = max_u64(lack.bytes, node_room_step(s->node)), .died = recently_died(s->admission)};
+    consider_orphans(a, &p);
+    p.balance = kv__place_balance(s->place);
+    p.snapshots = (!p.balance.keeps_snapshots || p.balance.provisional) && kv__snapshots_may_help(s);
+    consider_reuse(a, &p);
+    return p;
+}
+
+/* Returns whether a snapshot is going to be deleted for the change. */
+static bool expire_snapshot(const struct applicant *a, const struct prospects *p)
+{
+    struct kv_server *s = a->server;
+    /* Once new data has taken most of the space of the dead data, a wait for the rest would only stall the writer. */
+    const bool is_reused = p->died < node_room_step(s->node) || s->admission->unused_bytes < p->died / 2;
+    const bool proven = p->snapshots && p->balance.size && !p->lack.has_margin && is_reused && !p->frees;
+    if (p->balance.keeps_snapshots || p->mount_suffices) return false;
+    return (proven || !p->reuses) && kv__snapshots_make_space(s, p->lack.bytes, proven, time_waited(a));
+}
+
 static int admit_to_disks(struct applicant *a)
 {
     struct kv_server *s = a->server;
-    const struct fs *fs = &s->store->fs;
-    if (fs_inos_exhausted(fs)) return -ENOSPC;
+    if (fs_inos_exhausted(&s->store->fs)) return -ENOSPC;
     const struct kv__space_lack lack = kv__space_lack(s, a->op);
     int delay = lack.only_credit ? await_credit(a) : 0;
     if (delay) return delay;
-    uint64_t shortfall = lack.bytes, useful = max_u64(shortfall, node_room_step(s->node));
-    uint64_t died = recently_died(s->admission), retained = fs_snapshot_totals(fs).retained;
-    a->orphans = kv__orphans_count(a->conn, 0);
-    a->counted = 0;
-    const uint64_t lacking = plan_minus(fs_reserved(fs) ? shortfall : useful, died);
-    const struct kv__orphans expected = kv__orphans_expected(s);
-    bool releases = could_free(a->orphans, plan_minus(lacking, retained));
-    bool mount_suffices = could_free(expected, lacking);
-    a->expects_mount = could_free(expected, plan_minus(lacking, retained));
-    if (mount_suffices) end_wait(a); /* The deadlines begin once that mount is here. */
-    struct budget_balance balance = kv__place_balance(s->place);
-    bool may_expire = !balance.keeps_snapshots;
-    bool snapshots = (may_expire || balance.provisional) && kv__snapshots_may_help(s);
-    /* The deletion of a snapshot starts the wait again, or it could be in vain for a change that has waited long. */
-    bool patient = time_waited(a) < REUSE_NS || a->now < kv__snapshots_reclaim_until(s);
-    bool has_room = lack.may_fit && !balance.placing;
-    bool moves = kv__reclaim_may_free(kv__defrag_reclaim(s), useful);
-    bool frees = moves || balance.rearranging || fs_unswept(fs) || kv__defrag_may_free(s, a->op->ino);
-    patient |= has_room && may_expire && lack.compacts && time_waited(a) < COMPACTION_NS;
-    patient |= moves && kv__reclaim_is_advancing(kv__defrag_reclaim(s));
-    bool reuses = (died >= useful || has_room || frees) && patient;
-    if (!releases && !reuses && !snapshots && !a->expects_mount) return -ENOSPC;
+    const struct prospects p = prospects_of(a, lack);
+    if (!p.releases && !p.reuses && !p.snapshots && !a->expects_mount) return -ENOSPC;
     if (kv__trial(s->store, a->session, a->op) != 0) return -ENOSPC; /* It would fail even with the space. */
-    int verdict = releases ? await_release(a) : 0;
+    int verdict = p.releases ? await_release(a) : 0;
     if (verdict) return verdict;
-    if (snapshots && balance.provisional) return KV__ADMIT_WAIT;
-    /* Once new data has taken most of the space of the dead data, a wait for the rest would only stall the writer. */
-    bool is_reused = died < node_room_step(s->node) || s->admission->unused_bytes < died / 2;
-    bool proven = snapshots && balance.size && !lack.has_margin && is_reused && !frees;
-    bool expires = may_expire && !mount_suffices && (proven || !reuses) &&
-                   kv__snapshots_make_space(s, shortfall, proven, time_waited(a));
+    if (p.snapshots && p.balance.provisional) return KV__ADMIT_WAIT;
+    const bool expires = expire_snapshot(a, &p);
     if (expires && is_sent_again(a)) return QE_LEASED; /* A deletion must not wait until the snapshot is gone. */
-    if (expires || reuses) return KV__ADMIT_WAIT;
+    if (expires || p.reuses) return KV__ADMIT_WAIT;
     if (!a->expects_mount) return -ENOSPC;
     end_wait(a);
     return await_release(a);

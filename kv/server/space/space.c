@@ -67,16 +67,20 @@ static bool logs_take(const struct kv_server *s, const struct budget_balance *b,
     return b->placing || !shortage_refuses(node_gross_room(s->node), b->promised.in_flight + bytes);
 }
 
+/* Such a write needs only its own space, because its file has been promised that. */
+static bool uses_reservation(const struct kv_server *s, const struct budget_balance *b, const struct kv_op *op)
+{
+    return b->promised.reserved && kv__writes_allocated_range(&s->store->fs, op);
+}
+
 static bool fits(struct kv_server *s, const struct budget_balance *b, const struct kv_op *op, size_t bytes)
 {
-    const struct fs *fs = &s->store->fs;
-    if (op->code != KV_WRITE && fs_inos_exhausted(fs)) return false;
+    if (op->code != KV_WRITE && fs_inos_exhausted(&s->store->fs)) return false;
     if (logs_take(s, b, b->promised.credit + bytes)) {
         if (op->code == KV_FALLOCATE) return budget_fits_reservation(b, bytes, new_reservations(s, op));
         if (budget_fits(b, bytes)) return true;
     }
-    return b->promised.reserved && kv__writes_allocated_range(fs, op) && budget_fits_reserved(b, bytes) &&
-           logs_take(s, b, bytes);
+    return uses_reservation(s, b, op) && budget_fits_reserved(b, bytes) && logs_take(s, b, bytes);
 }
 
 static bool some_log_compacts(struct kv_server *s)
@@ -121,9 +125,7 @@ struct kv__space_lack kv__space_lack(struct kv_server *s, const struct kv_op *op
     enum { HEADER_BYTES = 128 }; /* an estimate */
     struct budget_balance b = kv__place_balance(s->place);
     uint64_t reserves = bytes_to_reserve(&s->store->fs, op), bytes = HEADER_BYTES + op->data.n;
-    /* As in fits(), a write to a reserved range needs only its own space. */
-    if (b.promised.reserved && kv__writes_allocated_range(&s->store->fs, op))
-        b.promised.reserved = b.promised.credit = 0;
+    if (uses_reservation(s, &b, op)) b.promised.reserved = b.promised.credit = 0;
     struct kv__space_lack lack = {.bytes = budget_shortfall(&b, op->data.n, reserves),
                                   .has_margin = budget_has_margin(&b, bytes, reserves),
                                   .may_fit = may_fit(s, b, bytes, reserves)};
