@@ -12,9 +12,10 @@
 #include "mount/caller/proc.h"
 #include "util/listing.h"
 #include "util/now.h"
+#include "util/proc_stat.h"
 #include "util/signals.h"
 
-enum { DECIMAL = 10, STAT_TEXT_MAX = 1024, FIELDS_BEFORE_START = 19 /* after the name */ };
+enum { DECIMAL = 10, STAT_TEXT_MAX = 1024 };
 
 bool family__describe(pid_t thread, struct family_member *out)
 {
@@ -102,8 +103,8 @@ static bool ask(void (*read)(struct question *q), pid_t thread, dev_t device, st
 static void read_start(struct question *q)
 {
     char text[STAT_TEXT_MAX] = "";
-    const char *at = proc_read(q->thread, "stat", text, sizeof text - 1) > 0 ? strrchr(text, ')') : NULL;
-    for (unsigned field = 0; at && field <= FIELDS_BEFORE_START; field++) at = strchr(at + 1, ' ');
+    const char *at =
+        proc_read(q->thread, "stat", text, sizeof text - 1) > 0 ? proc_stat_field(text, PROC_STAT_START) : NULL;
     if (at) put_u32(&q->answer, (uint32_t)(strtoull(at, NULL, DECIMAL) / (uint64_t)sysconf(_SC_CLK_TCK)));
 }
 

@@ -7,8 +7,9 @@
 #include <unistd.h>
 
 #include "mount/caller/proc.h"
+#include "util/proc_stat.h"
 
-enum { TEXT_MAX = 1024, STATE_FIELD = 3, PROCESSOR_FIELD = 39, DECIMAL = 10 };
+enum { TEXT_MAX = 1024, DECIMAL = 10 };
 enum { ATTEMPTS = 8 }; /* A thread goes to sleep a few microseconds after it has sent its request. */
 
 /* Returns the next line if this one is a frame of the function, or else NULL. A compiler can add a suffix to a name. */
@@ -53,11 +54,8 @@ enum getattr_purpose permission_check__purpose_in(const char *stack)
 /* The mount often preempts the thread that has woken it, which is then still runnable. */
 bool permission_check__is_at_rest(const char *stat, int processor)
 {
-    const char *name_end = strrchr(stat, ')');
-    const char *field = name_end ? strchr(name_end, ' ') : NULL;
-    if (field && (field[1] == 'S' || field[1] == 'D')) return true;
-    for (unsigned n = STATE_FIELD; field && n < PROCESSOR_FIELD; n++) field = strchr(field + 1, ' ');
-    return field && strchr(field + 1, ' ') && strtol(field, NULL, DECIMAL) == processor;
+    const char *state = proc_stat_field(stat, PROC_STAT_STATE), *last = proc_stat_field(stat, PROC_STAT_PROCESSOR);
+    return (state && (*state == 'S' || *state == 'D')) || (last && strtol(last, NULL, DECIMAL) == processor);
 }
 
 static bool read_text(pid_t thread, const char *file, char text[TEXT_MAX])

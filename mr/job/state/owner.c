@@ -8,17 +8,15 @@
 
 #include "mr/util.h"
 #include "util/boot_id.h"
+#include "util/proc_stat.h"
 
 /* When the process began, in ticks since the boot; 0: there is no such process. */
 static unsigned long long start_of(pid_t pid)
 {
     char *path = str_printf("/proc/%d/stat", (int)pid), *line = file_first_line(path);
-    const char *p = line ? strrchr(line, ')') : NULL;
-    unsigned long long start = 0;
-    bool zombie = p && p[1] == ' ' && (p[2] == 'Z' || p[2] == 'X');
+    const char *state = proc_stat_field(line, PROC_STAT_STATE), *ticks = proc_stat_field(line, PROC_STAT_START);
+    unsigned long long start = state && ticks && *state != 'Z' && *state != 'X' ? strtoull(ticks, NULL, 10) : 0;
 
-    for (int field = 2; p && field < 22; field++) p = strchr(p + 1, ' ');
-    if (p && !zombie) start = strtoull(p + 1, NULL, 10);
     free(line);
     free(path);
     return start;
