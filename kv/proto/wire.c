@@ -70,6 +70,7 @@ static void code_ack(struct codec c, struct kv__ack *a)
     code_u8(c, a->level);
     code_u8(c, a->wants);
     codec_expect(c, !(a->wants & ~(KV_WANTS_FEED | KV_WANTS_COMPRESSION)));
+    /* A member may lead a cluster below the floor, whose release the client names when it refuses it. */
     codec_expect(c, a->level >= LEVEL_0_1 && a->level <= LEVEL_NEWEST && kv_version_of(a->level) <= a->version);
 }
 
