@@ -20,6 +20,7 @@
 #include "admin/setup/replace.h"
 #include "admin/setup/reuse.h"
 #include "admin/setup/up.h"
+#include "kv/proto/standby.h"
 #include "mount/mount.h"
 #include "admin/setup/clone.h"
 #include "admin/setup/data.h"
@@ -297,11 +298,26 @@ static int finish_unmounted(struct machine *m)
     return code;
 }
 
+static bool is_standby(const struct cluster *cluster)
+{
+    struct cli_client client;
+    struct kv_site_status status;
+    struct buf reply = {0};
+    cli_client_open(&client, cluster, "init");
+    int err = cli_call(&client, &(struct kv_op){.code = KV_STANDBY_STATUS}, ENROLL_TIMEOUT_MS, NULL, &reply);
+    struct reader in = reader_of(buf_slice(&reply));
+    kv_site_status_decode(&in, &status);
+    cli_client_close(&client);
+    buf_free(&reply);
+    return !err && !in.bad && status.state.role == KV_SITE_STANDBY;
+}
+
+/* A standby needs no further machines. Only its cluster knows that it is one, because it may have been demoted. */
 static int invite(const struct machine *m)
 {
     struct cluster cluster;
     int code = cluster_parse("init", m->dir, &cluster);
-    if (code) return code;
+    if (code || is_standby(&cluster)) return code;
     printf("\nRun this command on each of the next two machines%s:\n\n    quorumfs join%s\n\n"
            "It asks for one of these tokens. Each works once, within an hour.\n\n",
            m->system ? ", as root" : ", with --dir DIR if it has no systemd",

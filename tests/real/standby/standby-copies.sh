@@ -37,6 +37,8 @@ expect 1 "has no standby" q standby sync -C "$C"
 
 say "the first copy is exact, and the command can be repeated"
 for _ in 1 2; do vault init --standby - --via $GATEWAY --address "$(addr 7)" <<<"$token"; done
+expect 0 "running at" vault init --zone attic
+refute grep -E "qfs1|quorumfs join" <<<"$said"
 copy_now
 same_trees "$M" "$V/mnt/latest"
 expect 0 "50(\.0)?M.*/team|/team.*50(\.0)?M" vault volume list
