@@ -27,6 +27,8 @@ bool kv_offline_has_snapshots(const struct kv_offline *state);
 bool kv_offline_is_standby(const struct kv_offline *state, uint32_t *latest);
 /* Lists the file data that only snapshots refer to. */
 void kv_offline_retained(const struct kv_offline *state, log_range_fn *emit, void *ctx);
+/* The leader of a cluster with TLS records the identities that it sees, but did not before LEVEL_0_4. */
+bool kv_offline_may_use_tls(const struct kv_offline *state);
 bool kv_offline_compression(const struct kv_offline *state);
 /* See fs_check(). */
 int kv_offline_check(const struct kv_offline *state, struct buf *why);

@@ -4,6 +4,7 @@
 #include "admin/client/reports/catch_up.h"
 #include "admin/client/reports/diagnose.h"
 #include "admin/client/member_name.h"
+#include "admin/client/node_advice.h"
 
 #define SAME_SPACE_DIVISOR 100    /* The figures of equal disks differ by less than this part of their size. */
 #define QUIET_MS           1000u  /* A shorter wait shows no progress. */
@@ -15,6 +16,7 @@ static enum step_result refuse_silent(struct change *c, int err)
 {
     uint64_t id = c->intent.node;
     const char *addr = c->intent.addr;
+    const struct node_facts *leader = change__leader(c);
     if (identity_error(err) || err == QE_HOST)
         return change__fail(c, EXIT_UNREACHABLE, "cannot connect to node %" PRIu64 " at %s: %s", id, addr,
                             err_text(err));
@@ -32,8 +34,9 @@ static enum step_result refuse_silent(struct change *c, int err)
                             id, addr, err_text(err));
     return change__fail(c, EXIT_UNREACHABLE,
                         "node %" PRIu64 " does not answer at %s (%s). Start it first:\n"
-                        "  quorumfs node --id %" PRIu64 " --data DIR --listen %s --join %s",
-                        id, addr, err_text(err), id, addr, change__leader(c)->member.addr);
+                        "  quorumfs node --id %" PRIu64 " --data DIR --listen %s --join %s%s",
+                        id, addr, err_text(err), id, addr, leader->member.addr,
+                        node_security_option(addr, status_nonzero(leader->status.tls_expires)));
 }
 
 enum step_result change__check_candidate(struct change *c)

@@ -16,6 +16,7 @@
 #include "admin/recover/recover.h"
 #include "admin/client/words.h"
 #include "admin/setup/recovered.h"
+#include "admin/client/node_advice.h"
 #include "kv/offline.h"
 #include "util/text.h"
 
@@ -235,22 +236,23 @@ static int show_steps(const struct recovery *r, const struct survivor *c, uint64
 {
     struct machine m;
     bool rejoin = kv_offline_level(c->state) >= LEVEL_0_4;
+    bool uses_tls = io_identity_path() || kv_offline_may_use_tls(c->state);
     printf("\n%s is now cluster %016" PRIx64 " with node %" PRIu64 " as its only %s.\n", c->dir, cluster, survivor_id(c),
            r->members.n > 1 ? "voter" : "member");
     if (recovered_find_machine(c->dir, &m)) return recovered_continue(&m, r->address, rejoin);
     if (r->members.n == 1) show_adoption(c);
     puts(r->members.n == 1 ? "If you run your nodes by hand, start it with this command instead:" : "Start it:");
-    survivor_print_start(c, r->address, NULL);
+    survivor_print_start(c, r->address, NULL, uses_tls);
     if (rejoin)
         printf("Then bring each other survivor back with its data:\n"
                "  quorumfs recover --from-survivor DIR --rejoin %s --yes\n", r->address);
     printf("Keep the other copies until you have checked your files. Add further nodes with new data directories:\n"
-           "  quorumfs node --id N --data DIR --listen ADDR --join %s\n"
+           "  quorumfs node --id N --data DIR --listen ADDR --join %s%s\n"
            "  quorumfs member add N=ADDR -C %s\n"
            "Mount again; mounts of the old cluster are refused, as are its members.\n"
            "If the cluster uses TLS, give each command its --identity. If `init` or `join` made node %" PRIu64 ", instead put this\n"
            "directory back on that machine and repeat the command there.\n",
-           r->address, r->address, survivor_id(c));
+           r->address, node_security_option(r->address, uses_tls), r->address, survivor_id(c));
     return EXIT_OK;
 }
 

@@ -71,7 +71,8 @@ static int show_steps(struct admin *j, const struct survivor *s, const char *add
     printf("\n%s now belongs to the recovered cluster, with all its data.\n", s->dir);
     if (recovered_find_machine(s->dir, &m)) return recovered_rejoin(&m, address, &members);
     printf("Start the node with its usual tuning and --witness options, and then give it a vote:\n");
-    survivor_print_start(s, address, members.members[0].addr);
+    survivor_print_start(s, address, members.members[0].addr,
+                         status_nonzero(j->f.nodes[j->f.leader].status.tls_expires));
     printf("  quorumfs member add %" PRIu64 "=%s -C %s\n", id, address, members.members[0].addr);
     return EXIT_OK;
 }

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "admin/client/node_advice.h"
 #include "base/format.h"
 #include "kv/offline.h"
 #include "util/text.h"
@@ -143,6 +144,15 @@ int survivor_check_writable(const struct survivor *s)
                 s->dir);
 }
 
+/* A segment is allocated whole, and the node may have used smaller ones than the default, which 0 selects. */
+static uint32_t segment_that_fits(struct disk *disk)
+{
+    enum { SEGMENTS = 16, SMALLEST = 64 * KIB, ROOMY = 256 * MIB };
+    struct disk_usage usage = {0};
+    if (disk_measure(disk, &usage) || usage.avail >= ROOMY) return 0;
+    return (uint32_t)max_u64(usage.avail / SEGMENTS / SMALLEST, 1) * SMALLEST;
+}
+
 static int open_log(struct survivor *s, bool rescues, struct buf *why)
 {
     s->config = (struct log_config){.cb = {.arg = s,
@@ -159,6 +169,7 @@ static int open_log(struct survivor *s, bool rescues, struct buf *why)
     if (!err) err = log_owner(s->disk, &s->config.node_id);
     if (err == QE_CORRUPT && rescues && log_salvage_node(s->disk, &s->config.node_id) == 0)
         err = log_salvage_cluster(s->disk, &s->config.rescue->cluster) ? QE_CORRUPT : 0;
+    if (!err) s->config.segment_bytes = segment_that_fits(s->disk);
     if (!err) s->all->host->open_stores(s);
     if (!err) err = log_open(s->disk, s->clock, &s->config, &s->log, &s->rec, why);
     if (err && why->n == 0) put_bytes(why, slice_str(err_text(err)));
@@ -263,13 +274,14 @@ static void put_option(struct buf *line, const char *name, const char *value)
     text_shell_quote(line, value);
 }
 
-void survivor_print_start(const struct survivor *s, const char *address, const char *join)
+void survivor_print_start(const struct survivor *s, const char *address, const char *join, bool uses_tls)
 {
     struct buf line = {0};
     put_option(&line, "--data", s->dir);
     put_option(&line, "--listen", address);
     if (join) put_option(&line, "--join", join);
     for (uint32_t i = 0; i < s->config.stores.n; i++) put_option(&line, "--store", s->config.stores.dirs[i].path);
+    put_bytes(&line, slice_str(node_security_option(address, uses_tls)));
     printf("  quorumfs node --id %" PRIu64 "%.*s\n", survivor_id(s), (int)line.n, (const char *)line.p);
     buf_free(&line);
 }

@@ -83,7 +83,7 @@ uint64_t survivor_last_shared(const struct survivor *s, const struct kv_fork *ot
 /* Returns the address that its configuration has for a member, or "". */
 const char *survivor_address_of(const struct survivor *s, uint64_t id);
 /* Prints the command that starts its node. `join` may be NULL. */
-void survivor_print_start(const struct survivor *s, const char *address, const char *join);
+void survivor_print_start(const struct survivor *s, const char *address, const char *join, bool uses_tls);
 
 /* Continues its log with the entries that other survivors have after their damage. It must precede any wait, because a
  * writable log frees those entries. */

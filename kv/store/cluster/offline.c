@@ -10,6 +10,7 @@
 #include "kv/store/space/copies.h"
 #include "kv/store/data/file_data.h"
 #include "kv/store/cluster/forks.h"
+#include "kv/store/identities/machines.h"
 #include "kv/store/leases/kept.h"
 #include "kv/store/query.h"
 #include "kv/store/standbys/site.h"
@@ -176,6 +177,11 @@ bool kv_offline_is_standby(const struct kv_offline *state, uint32_t *latest)
 {
     *latest = kv__site_state(state->store).base.id;
     return state->store->site == KV_SITE_STANDBY;
+}
+
+bool kv_offline_may_use_tls(const struct kv_offline *state)
+{
+    return state->store->level < LEVEL_0_4 || kv__machine_next(state->store, &(struct kv_machine){0});
 }
 
 struct range_sink {

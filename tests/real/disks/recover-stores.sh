@@ -67,7 +67,7 @@ refute grep -q "also lacks" <<<"$said"
 say "so does a recovery from several survivors, and its command to start the node names the store"
 rm "$store"/pay-*
 expect 0 "was copied from the other survivors" recover --from-survivor "$D/n2" --yes
-expect 0 "^  quorumfs node --id 1 --data $D/n1 --listen $(addr 1) --store '$store'$" echo "$said"
+expect 0 "^  quorumfs node --id 1 --data $D/n1 --listen $(addr 1) --store '$store' --plaintext$" echo "$said"
 C=$(addr 1)
 run_node 1 --store "$store"
 has_values 10
@@ -78,7 +78,7 @@ say "a store that is absent during the recovery gives its data back later"
 umount "$store"
 expect 1 "the store $store is missing.*Mount it" recover
 expect 0 "^  v1 " echo "$said"
-expect 0 "--store '$store'$" recover --yes
+expect 0 "--store '$store' --plaintext$" recover --yes
 [ -z "$(ls -A "$store")" ] || die "the mount point was written to"
 mount -o remount,size=64M "$D/n1" # The node sets space aside for the data that it lacks.
 run_node 1 --store "$store"
