@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/xattr.h>
 
 #include "admin/backup/coding.h"
 #include "base/format.h"
@@ -43,7 +44,7 @@ struct backup__inode {
     bool described; /* The next three fields are set. */
     uint32_t uid, gid;
     int64_t mtime;
-    bool implicit, owes_time;
+    bool implicit, owes_time, keeps_labels;
     char path[];
 };
 
@@ -397,7 +398,8 @@ static void on_listed(struct backup__inode *inode, struct slice names)
     while (names.n) {
         const struct slice name = slice_of(names.p, strnlen((const char *)names.p, names.n));
         /* A restore keeps this mark on a volume until its last increment has ended. */
-        if (!inode->pipeline->job->base_id || !slice_eq(name, slice_str(UNFINISHED_XATTR)))
+        const bool stays = inode->pipeline->job->base_id && slice_eq(name, slice_str(UNFINISHED_XATTR));
+        if (!stays && !(inode->keeps_labels && backup__xattr_is_label(name)))
             submit((struct change){.inode = inode, .order = AT_ONCE},
                    &(struct kv_op){.code = KV_REMOVEXATTR, .name = name});
         names = slice_after(names, min_u64(name.n + 1, names.n));
@@ -410,6 +412,8 @@ static bool is_harmless(const struct change *change, int status)
     case KV_SETFLAGS: /* A later member or an increment has removed the file. */
     case KV_UNLINK: /* The base of an increment has left out a damaged file, or a name was taken for a repeated one. */
         return status == -ENOENT;
+    case KV_SETXATTR: /* The volume keeps its label. */
+        return status == -EEXIST;
     case KV_REMOVEXATTR:
         return status == -ENODATA;
     case KV_LOOKUP:
@@ -541,8 +545,9 @@ void backup__inode_keep_time(struct backup__inode *dir, const struct fs_attr *at
     dir->implicit = implicit;
 }
 
-void backup__inode_strip(struct backup__inode *dir)
+void backup__inode_strip(struct backup__inode *dir, bool keeps_labels)
 {
+    dir->keeps_labels = keeps_labels;
     backup__inode_change(dir, &(struct kv_op){.code = KV_LISTXATTR});
 }
 
@@ -606,6 +611,7 @@ void backup__inode_restore_xattrs(struct backup__inode *inode, const struct back
     for (struct reader in = reader_of(buf_slice(&member->xattrs)); reader_left(&in);) {
         struct kv_op op = {.code = KV_SETXATTR, .name = get_slice32(&in)};
         op.data = get_slice32(&in);
+        if (backup__xattr_is_label(op.name)) op.flags = XATTR_CREATE;
         if (!backup__member_is_mark(member, op.name)) backup__inode_change(inode, &op);
     }
 }

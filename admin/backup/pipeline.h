@@ -81,7 +81,7 @@ void backup__inode_conclude(struct backup__inode *dir, const struct kv_op *op);
  * or if that has always been NULL, the one with which it was found. */
 void backup__inode_keep_time(struct backup__inode *dir, const struct fs_attr *attr, bool implicit);
 /* Removes the extended attributes of a directory, and cancels the protecting flags that it was to get. */
-void backup__inode_strip(struct backup__inode *dir);
+void backup__inode_strip(struct backup__inode *dir, bool keeps_labels);
 /* Submits inode flags. Protecting ones are deferred, as in backup__inode_restore(). */
 void backup__inode_set_flags(struct backup__inode *inode, uint8_t flags);
 /* Removes the ACLs and flags of an inode that existed before its member was read. */

@@ -319,7 +319,7 @@ static void restore_member(struct restore *r, struct backup__member *member)
     } else if (enter(r, path) == 0) {
         const bool implicit = path.n && r->job->index && backup__member_has_xattr(member, KV_SNAPSHOT_IMPLICIT);
         backup__inode_keep_time(current(r)->inode, &member->attr, implicit);
-        if (r->job->base_id) backup__inode_strip(current(r)->inode);
+        if (r->job->base_id) backup__inode_strip(current(r)->inode, !path.n && r->target.ino == r->volumes.around);
         backup__inode_reset(current(r)->inode, S_IFDIR);
         restore_inode(r, current(r)->inode);
     }

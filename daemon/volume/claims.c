@@ -508,8 +508,8 @@ static void plan_each(struct plan *p, const json_t *index, void (*plan)(struct p
     json_object_foreach((json_t *)index, name, item) plan(p, name, item);
 }
 
-/* A volume that is being restored gets its label late. Any other label can be replaced too, as when `rsync -X` copies
- * one volume into another, so each is read again after some time. */
+/* A volume that is being restored gets its label late. An administrator or a program of 0.12.0 can replace any other
+ * label, so each is read again after some time. */
 json_t *claims_new_survey(const json_t *volumes, uint64_t now_ms)
 {
     const char *name;
@@ -531,16 +531,19 @@ json_t *claims_new_survey(const json_t *volumes, uint64_t now_ms)
 void claims_narrow_survey(json_t *request, const json_t *objects)
 {
     json_t *volumes = object_get(request, "Volumes"), *volume;
+    json_t *persistent = index_by(objects, "PersistentVolume", "", "metadata name");
     const char *name;
     void *next;
+    bool has_waiting = false;
     for (size_t i = 0; i < json_array_size(objects); i++) {
         const json_t *claim = json_array_get(objects, i);
-        if (!object_has(claim, "kind", "PersistentVolumeClaim") || !object_has(claim, "spec volumeName", "")) continue;
-        json_object_foreach_safe(volumes, next, name, volume)
-        {
-            if (had_claim(volume, claim)) json_object_del(volumes, name);
-        }
+        has_waiting |= object_has(claim, "kind", "PersistentVolumeClaim") && object_has(claim, "spec volumeName", "");
     }
+    json_object_foreach_safe(volumes, next, name, volume)
+    {
+        if (has_waiting && !strchr(name, '/') && !json_object_get(persistent, name)) json_object_del(volumes, name);
+    }
+    json_decref(persistent);
 }
 
 bool claims_need_nodes(const json_t *objects)

@@ -71,7 +71,7 @@ void claims_plan(const struct claims_state *state, void (*take)(void *arg, const
 /* Returns a request for DRIVER_SURVEY with those of the volumes whose labels are not expected to change, and have been
  * read within CLAIMS_REREAD_MS. The time is monotonic. */
 json_t *claims_new_survey(const json_t *volumes, uint64_t now_ms);
-/* Removes from that request the volumes that had the name of a waiting claim, since an import may have marked them. */
+/* While a claim waits, removes from that request all volumes that it could get, so that no old label decides that. */
 void claims_narrow_survey(json_t *request, const json_t *objects);
 /* Returns whether a plan without `csi_namespace` needs the Nodes among its objects. */
 bool claims_need_nodes(const json_t *objects);

@@ -3,7 +3,10 @@
  * The kernel checks access to each namespace and enforces ACLs. It reads an ACL again whenever it refreshes the inode's
  * attributes, so a change on another mount takes effect at once. ACLs and capabilities need an upgraded cluster,
  * because older nodes neither inherit nor clear them. */
+#include <sys/xattr.h>
+
 #include "base/affix.h"
+#include "fs/accounts/marks.h"
 #include "kv/promise.h"
 #include "mount/activity.h"
 #include "mount/caller/owner.h"
@@ -44,6 +47,29 @@ static void finish_changed(struct request *r, const struct kv_reply *reply)
     mount__reply_err(r, 0);
 }
 
+static void finish_compare_claim(struct request *r, const struct kv_reply *reply)
+{
+    if (reply->status < 0 && reply->status != -ENODATA) return mount__reply_stale(r, reply->status);
+    mount__reply_err(r, reply->status >= 0 && slice_eq(reply->data, buf_slice(&r->data)) ? 0 : -EPERM);
+}
+
+static void finish_set_claim(struct request *r, const struct kv_reply *reply)
+{
+    if (reply->status != -EEXIST) return finish_changed(r, reply);
+    r->call.op = (struct kv_op){.code = KV_GETXATTR, .ino = r->call.op.ino, .name = slice_str(FS_CLAIM_XATTR)};
+    r->finish = finish_compare_claim;
+    mount__send(r);
+}
+
+/* An archive or an old copy may have the label of another volume, which must not replace this one's. */
+static void set_claim(struct request *r)
+{
+    put_bytes(&r->data, r->call.op.data);
+    r->call.op.flags |= XATTR_CREATE;
+    r->finish = finish_set_claim;
+    mount__send(r);
+}
+
 void mount__op_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name, const char *value, size_t size, int flags)
 {
     if (!is_stored(name)) return mount__answer_err(req, -EOPNOTSUPP);
@@ -53,6 +79,7 @@ void mount__op_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name, const 
     r->call.op.name = slice_str(name);
     r->call.op.data = slice_of(value, size);
     r->call.op.flags = (uint32_t)flags;
+    if (strcmp(name, FS_CLAIM_XATTR) == 0 && !(flags & XATTR_CREATE)) return set_claim(r);
     if (is_acl(name)) return mount__send_as_owner(r);
     mount__send(r);
 }

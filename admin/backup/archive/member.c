@@ -63,6 +63,12 @@ bool backup__xattr_has_prefix(struct slice name, const char *prefix)
     return name.n > strlen(prefix) && memcmp(name.p, prefix, strlen(prefix)) == 0;
 }
 
+bool backup__xattr_is_label(struct slice name)
+{
+    return slice_eq(name, slice_str(FS_CLAIM_XATTR)) || slice_eq(name, slice_str(FS_RESTORED_XATTR)) ||
+           slice_eq(name, slice_str(FS_CLONE_XATTR));
+}
+
 bool backup__member_is_mark(const struct backup__member *member, struct slice name)
 {
     static const char *const marks[] = {KV_SNAPSHOT_IMPLICIT, KV_SNAPSHOT_VOLUME_XATTR, KV_SNAPSHOT_EXCLUDED_XATTR,

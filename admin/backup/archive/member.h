@@ -54,6 +54,8 @@ bool backup__member_is_unscheduled(const struct backup__member *member);
 /* Returns whether an attribute of this name describes the member to quorumfs itself. Such attributes are not copied. */
 bool backup__member_is_mark(const struct backup__member *member, struct slice name);
 bool backup__xattr_has_prefix(struct slice name, const char *prefix);
+/* A label says whose a volume is, and not what it contains. No restore or rollback changes one that the volume had. */
+bool backup__xattr_is_label(struct slice name);
 /* Fills a cleared entry, except for holes. It takes as many attributes from `xattrs` as fit into one header. */
 void backup__member_to_entry(struct backup__member *member, struct reader *xattrs, struct archive_entry *entry);
 /* Replaces the member. Returns NULL, or the reason why the entry cannot be restored. `own` is true in a backup. */

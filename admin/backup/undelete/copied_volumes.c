@@ -117,13 +117,10 @@ bool backup__copy_volume(struct backup_job *job, const struct backup__member *me
     return !backup__copy_hold(job, ino, path) && !backup__copy_begin(job, ino, settings, path);
 }
 
-static bool is_label(struct slice name)
+void backup__copy_drop_labels(struct backup__member *member)
 {
-    return slice_eq(name, slice_str(FS_CLAIM_XATTR)) || slice_eq(name, slice_str(FS_RESTORED_XATTR)) ||
-           slice_eq(name, slice_str(FS_CLONE_XATTR));
+    backup__member_remove_xattrs(member, backup__xattr_is_label);
 }
-
-void backup__copy_drop_labels(struct backup__member *member) { backup__member_remove_xattrs(member, is_label); }
 
 /* ---- parity ---- */
 

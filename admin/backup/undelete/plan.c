@@ -50,7 +50,7 @@ static bool next_xattr(const struct backup__member *member, struct reader *in, s
     while (reader_left(in)) {
         *name = get_slice32(in);
         *value = get_slice32(in);
-        if (!backup__member_is_mark(member, *name)) return true;
+        if (!backup__member_is_mark(member, *name) && !backup__xattr_is_label(*name)) return true;
     }
     return false;
 }
