@@ -22,6 +22,7 @@
 #include "daemon/volume/kubectl.h"
 #include "daemon/volume/provisioner.h"
 #include "io/tls/authority.h"
+#include "kv/proto/first_schedule.h"
 #include "util/file.h"
 #include "util/subprocess.h"
 
@@ -36,6 +37,7 @@ struct controller {
     pid_t provisioner;
     struct api_watch *watch;
     bool has_recorded, has_applied; /* the cluster's formation and the settings */
+    bool has_prepared;              /* the schedule, and the directory for deleted claims */
     json_t *stranded;               /* by the uid of each pod, since when its volumes have been free in every pass */
 };
 
@@ -200,7 +202,8 @@ static char *apply(const char *command, const char *value)
     return value ? child_run(argv, COMMAND_MS, NULL, NULL) : NULL;
 }
 
-/* A standby may rely on the period of --every, so that stays. */
+/* A standby may rely on the period of --every, so that stays. Without a value, only a cluster that has never had a
+ * schedule gets one. Returns -EAGAIN until an upgrade has made the cluster able to tell. */
 static int apply_schedule(const struct pod_config *config, struct volumes *v)
 {
     const uint32_t given[] = {[KV_SNAPSHOT_HOURLY] = config->hourly,
@@ -214,15 +217,16 @@ static int apply_schedule(const struct pod_config *config, struct volumes *v)
         cli_call(&v->client, &(struct kv_op){.code = KV_SNAPSHOT_LIST, .off = UINT32_MAX}, ASK_MS, &reply, &bytes);
     struct reader in = reader_of(buf_slice(&bytes));
     if (!err && !kv_snapshot_summary_decode(&in, &summary)) err = QE_FRAME;
-    bool has_value = false, has_schedule = !err && summary.schedule.every_s;
+    bool has_value = false;
     for (unsigned kind = KV_SNAPSHOT_HOURLY; !err && kind <= KV_SNAPSHOT_WEEKLY; kind++) {
         has_value |= given[kind] != POD_UNSET;
-        has_schedule |= summary.schedule.keep[kind] != 0;
         summary.schedule.keep[kind] = given[kind] == POD_UNSET ? usual.keep[kind] : given[kind];
     }
-    if (!err && (has_value || !has_schedule)) {
+    if (!err && !has_value && kv_client_level(v->client.kv) < LEVEL_0_13) err = -EAGAIN;
+    if (!err) {
         buf_clear(&bytes);
         kv_schedule_encode(&summary.schedule, &bytes);
+        if (!has_value) put_u8(&bytes, KV_SCHEDULE_IF_FIRST);
         err = cli_call(&v->client, &(struct kv_op){.code = KV_SNAPSHOT_SCHEDULE, .data = buf_slice(&bytes)}, COMMAND_MS,
                        NULL, NULL);
     }
@@ -242,14 +246,17 @@ static int prepare_removal(struct volumes *v)
     return volumes_walk(v, slice_str(POD_VOLUMES "/" DRIVER_REMOVED), true, &removed);
 }
 
-static char *prepare_cluster(const struct controller *c)
+static char *prepare_cluster(struct controller *c)
 {
     struct volumes volumes = {.timeout_ms = COMMAND_MS};
+    if (c->has_prepared) return NULL;
     cli_client_open(&volumes.client, &c->cluster, "controller");
-    int err = apply_schedule(c->config, &volumes);
-    if (!err) err = prepare_removal(&volumes);
+    int err = prepare_removal(&volumes);
+    const int scheduled = apply_schedule(c->config, &volumes);
+    if (!err) err = scheduled;
     cli_client_close(&volumes.client);
-    return err ? str_printf("%s", volumes_explain(err)) : NULL;
+    c->has_prepared = !err;
+    return err && err != -EAGAIN ? str_printf("%s", volumes_explain(err)) : NULL;
 }
 
 /* Each new leader applies the settings, because an earlier one may have had those from before an upgrade. */
@@ -257,7 +264,6 @@ static char *apply_settings(struct controller *c)
 {
     if (c->has_applied) return NULL;
     char *problem = apply("compression", c->config->compression);
-    if (!problem) problem = prepare_cluster(c);
     if (!problem) problem = apply("copies", c->config->copies);
     c->has_applied = !problem;
     return problem;
@@ -374,6 +380,7 @@ int pod_control(const struct pod_config *config)
         if (!c.watch) c.watch = watch_duties(config->namespace);
         const bool remains = is_due && run_pass(&c);
         child_report("cannot apply the chart's values", apply_settings(&c));
+        child_report("cannot prepare the cluster", prepare_cluster(&c));
         is_due = api_watch_wait(c.watch, POD_PASS_MS) || remains;
     }
 }

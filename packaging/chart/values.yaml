@@ -15,7 +15,7 @@ copies: null
 # true or false. With null, `quorumfs compression` keeps its setting.
 compression: null
 # How many scheduled snapshots are kept, such as {hourly: 0, daily: 30}; 0 turns a kind off. A kind that is not named keeps 24 hourly,
-# 7 daily or 4 weekly ones. If none is named, a schedule from `quorumfs snapshot schedule` stays.
+# 7 daily or 4 weekly ones. If none is named, whatever `quorumfs snapshot schedule` has set or turned off stays.
 snapshots: {}
 # How long the files of a deleted claim stay, such as 30d. With null, they take space until you run `quorumfs pod purge`.
 keepDeleted: null

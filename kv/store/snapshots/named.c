@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "fs/snapshots/omitted.h"
+#include "kv/proto/first_schedule.h"
 #include "kv/store/snapshots/holds.h"
 #include "kv/store/snapshots/last_whole.h"
 #include "kv/store/leases/silent.h"
@@ -270,7 +271,10 @@ static int set_schedule(struct kv__store *st, struct slice encoded)
 {
     struct schedule_row row = load_row(st->map);
     struct reader in = reader_of(encoded);
-    if (!kv_schedule_decode(&in, &row.schedule) || !reader_done(&in)) return -EINVAL;
+    if (!kv_schedule_decode(&in, &row.schedule)) return -EINVAL;
+    const bool if_first = st->level >= LEVEL_0_13 && reader_left(&in);
+    if ((if_first && get_u8(&in) != KV_SCHEDULE_IF_FIRST) || !reader_done(&in)) return -EINVAL;
+    if (if_first && omap_get(st->map, slice_of(SCHEDULE_KEY, sizeof SCHEDULE_KEY), &(struct slice){0})) return 0;
     save_row(st->map, &row);
     kv__named_delete_surplus(st);
     return 0;

@@ -30,4 +30,14 @@ q volume export | q volume import
 add_claim db ReadWriteOnce null second
 until_ok 90 test -e secrets/pvc-db
 expect 0 '^precious$' as_claim db kv get file
+
+say "a schedule that a command has turned off stays off under the next leader"
+q snapshot schedule --off
+stop_pod
+rm secrets/pvc-db
+start_pod
+until_ok 90 test -e secrets/pvc-db
+rm secrets/pvc-db # The second pass follows the controller's settings.
+until_ok 90 test -e secrets/pvc-db
+refute has_schedule
 stop_pod
