@@ -8,6 +8,7 @@
 #include "admin/client/cluster.h"
 #include "base/format.h"
 #include "daemon/volume/attempt.h"
+#include "daemon/volume/objects.h"
 #include "io/tls/long_poll.h"
 #include "util/file.h"
 
@@ -24,6 +25,8 @@ struct stream {
     int status;                  /* of the latest request */
     struct io_long_poll *events; /* NULL while it is closed */
     uint64_t retry_at;           /* if its kind is unknown */
+    struct buf unread;           /* the start of the next event */
+    json_t *nodes;               /* for api_watch_is_news() */
 };
 
 struct api_watch {
@@ -51,6 +54,9 @@ static void close_stream(struct stream *s)
 {
     io_long_poll_close(s->events);
     s->events = NULL;
+    buf_free(&s->unread);
+    json_decref(s->nodes);
+    s->nodes = NULL;
 }
 
 void api_watch_free(struct api_watch *watch)
@@ -101,12 +107,43 @@ static enum coverage open_streams(struct api_watch *watch)
 
 /* ---- waiting ---- */
 
-/* Returns whether the stream has had an event, or has ended. */
+bool api_watch_is_news(json_t *nodes, struct slice line)
+{
+    json_t *event = json_loadb((const char *)line.p, line.n, 0, NULL);
+    const json_t *node = object_get(event, "object");
+    const char *name = object_text(node, "metadata name");
+    bool is_news = true;
+    if (object_has(node, "kind", "Node") && !object_has(event, "type", "DELETED")) {
+        json_t *facts = json_pack("[ss ss O? O?]", object_text(node, "metadata uid"), name, object_readiness(node),
+                                  object_text(object_ready_condition(node), "lastTransitionTime"),
+                                  object_get(node, "metadata labels"), object_get(node, "status addresses"));
+        is_news = !json_equal(facts, json_object_get(nodes, name));
+        json_object_set_new(nodes, name, facts);
+    } else {
+        json_object_del(nodes, name);
+    }
+    json_decref(event);
+    return is_news;
+}
+
+/* Returns whether the stream has had news, or has ended. Each event is one line. */
 static bool drain(struct stream *s)
 {
-    const int result = io_long_poll_drain(s->events);
-    if (result < 0) close_stream(s);
-    return result != 0;
+    const bool is_open = io_long_poll_drain(s->events, &s->unread);
+    struct slice rest = buf_slice(&s->unread);
+    bool has_news = !is_open;
+    if (!s->nodes) s->nodes = json_object();
+    for (const uint8_t *end; rest.n && (end = memchr(rest.p, '\n', rest.n));) {
+        const size_t n = (size_t)(end - rest.p) + 1;
+        has_news |= api_watch_is_news(s->nodes, slice_of(rest.p, n));
+        rest = slice_after(rest, n);
+    }
+    struct buf kept = {0};
+    put_bytes(&kept, rest);
+    buf_free(&s->unread);
+    s->unread = kept;
+    if (!is_open) close_stream(s);
+    return has_news;
 }
 
 static bool await_input(const struct api_watch *watch, uint64_t limit_ms)

@@ -70,15 +70,15 @@ struct io_long_poll *io_long_poll_open(const struct io_long_poll_request *reques
 
 int io_long_poll_fd(const struct io_long_poll *poll) { return SSL_get_fd(poll->tls); }
 
-int io_long_poll_drain(struct io_long_poll *poll)
+bool io_long_poll_drain(struct io_long_poll *poll, struct buf *out)
 {
     char bytes[16384];
-    int result = 0, n;
+    int n;
     ERR_clear_error();
-    while ((n = SSL_read(poll->tls, bytes, sizeof bytes)) > 0) result = 1;
-    if (SSL_get_error(poll->tls, n) != SSL_ERROR_WANT_READ) result = -1;
+    while ((n = SSL_read(poll->tls, bytes, sizeof bytes)) > 0) buf_append(out, bytes, (size_t)n);
+    const bool is_open = SSL_get_error(poll->tls, n) == SSL_ERROR_WANT_READ;
     ERR_clear_error();
-    return result;
+    return is_open;
 }
 
 void io_long_poll_close(struct io_long_poll *poll)

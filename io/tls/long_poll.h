@@ -1,9 +1,11 @@
-/* long_poll.h - an HTTPS request whose reply stays open, for code that has no event loop and needs to know only that
- * more has arrived. It ends within about 16 s if the server's machine falls silent. The caller must ignore SIGPIPE. */
+/* long_poll.h - an HTTPS request whose reply stays open, for code that has no event loop. It ends within about 16 s if
+ * the server's machine falls silent. The caller must ignore SIGPIPE. */
 #ifndef QFS_IO_LONG_POLL_H
 #define QFS_IO_LONG_POLL_H
 
 #include <stdbool.h>
+
+#include "base/base.h"
 
 struct io_long_poll_request {
     const char *host, *port, *target;
@@ -15,8 +17,8 @@ struct io_long_poll_request {
  * server has not replied. */
 struct io_long_poll *io_long_poll_open(const struct io_long_poll_request *request, int *status);
 int io_long_poll_fd(const struct io_long_poll *poll);
-/* Discards what has arrived. Returns 1 if there was something, 0 if not, and -1 if the reply has ended. */
-int io_long_poll_drain(struct io_long_poll *poll);
+/* Appends what has arrived after the status, starting with the rest of the header. Returns false at the reply's end. */
+bool io_long_poll_drain(struct io_long_poll *poll, struct buf *out);
 /* It accepts NULL. It sends nothing, so a child process may close its copy. */
 void io_long_poll_close(struct io_long_poll *poll);
 

@@ -9,6 +9,7 @@
 #include "base/format.h"
 #include "daemon/pod/duties.h"
 #include "daemon/pod/members.h"
+#include "daemon/volume/api_watch.h"
 #include "daemon/volume/claims.h"
 
 #define FOUNDERS "1=a.quorumfs:7100,2=b.quorumfs:7100"
@@ -300,14 +301,17 @@ static void test_a_claim_of_the_driver(void **state)
 static void test_a_waiting_claim_has_its_former_volume_read_again(void **state)
 {
     json_t *request = add("{'Volumes': {'pvc-1': {'Label': 'bound a/new'}, 'pvc-2': {'Label': 'bound a/old'}, "
-                          "'pvc-3': {'Label': 'bound b/new'}}}");
-    add("{'kind': 'PersistentVolumeClaim', 'metadata': {'namespace': 'a', 'name': 'new'}}");
+                          "'pvc-3': {'Label': 'bound b/outdated'}}}");
+    add("{'kind': 'PersistentVolume', 'metadata': {'name': 'pvc-2'}}");
     add("{'kind': 'PersistentVolumeClaim', 'metadata': {'namespace': 'a', 'name': 'old'}, "
         "'spec': {'volumeName': 'pvc-2'}}");
+    claims_narrow_survey(request, objects);
+    assert_int_equal(json_object_size(object_get(request, "Volumes")), 3);
+    add("{'kind': 'PersistentVolumeClaim', 'metadata': {'namespace': 'a', 'name': 'new'}}");
     claims_narrow_survey(NULL, objects);
     claims_narrow_survey(request, objects);
-    assert_null(object_get(request, "Volumes pvc-1"));
-    assert_int_equal(json_object_size(object_get(request, "Volumes")), 2);
+    assert_non_null(object_get(request, "Volumes pvc-2"));
+    assert_int_equal(json_object_size(object_get(request, "Volumes")), 1);
 }
 
 static void test_each_label_is_read_again_after_some_time(void **state)
@@ -319,6 +323,32 @@ static void test_each_label_is_read_again_after_some_time(void **state)
         json_array_append_new(objects, request);
         assert_string_equal(object_text(request, "Volumes pvc-1 Label"), i < 2 ? "bound a/db" : "");
     }
+}
+
+static bool is_news(json_t *nodes, const char *type, const char *label, const char *ip, const char *ready, int beat)
+{
+    char *line = json_dumps(add("{'type': '%s', 'object': {'kind': 'Node', 'metadata': {'name': 'n1', 'labels': {'a': "
+                                "'%s'}}, 'status': {'addresses': [{'address': '%s'}], 'conditions': [{'type': 'Ready', "
+                                "'status': '%s', 'lastHeartbeatTime': '%d'}]}}}",
+                                type, label, ip, ready, beat),
+                            0);
+    const bool result = api_watch_is_news(nodes, slice_str(line));
+    free(line);
+    return result;
+}
+
+static void test_a_heartbeat_of_a_node_wakes_nobody(void **state)
+{
+    json_t *nodes = add("{}");
+    assert_true(is_news(nodes, "ADDED", "1", "::1", "True", 1));
+    assert_false(is_news(nodes, "MODIFIED", "1", "::1", "True", 2));
+    assert_true(is_news(nodes, "MODIFIED", "2", "::1", "True", 2));
+    assert_true(is_news(nodes, "MODIFIED", "2", "::2", "True", 2));
+    assert_true(is_news(nodes, "MODIFIED", "2", "::2", "Unknown", 2));
+    assert_true(is_news(nodes, "DELETED", "2", "::2", "Unknown", 2));
+    assert_true(is_news(nodes, "ADDED", "2", "::2", "Unknown", 2));
+    assert_true(api_watch_is_news(nodes, slice_str("{\"object\": {\"kind\": \"Pod\"}}")));
+    assert_true(api_watch_is_news(nodes, slice_str("Content-Type: application/json")));
 }
 
 /* ---- former volumes, snapshots and clones ---- */
@@ -512,6 +542,7 @@ int main(void)
         cmocka_unit_test_teardown(test_a_claim_of_the_driver, reset),
         cmocka_unit_test_teardown(test_a_waiting_claim_has_its_former_volume_read_again, reset),
         cmocka_unit_test_teardown(test_a_claim_waits_for_a_choice_about_its_former_volume, reset),
+        cmocka_unit_test_teardown(test_a_heartbeat_of_a_node_wakes_nobody, reset),
         cmocka_unit_test_teardown(test_each_label_is_read_again_after_some_time, reset),
         cmocka_unit_test_teardown(test_an_imported_volume_does_not_stand_in_for_a_snapshot, reset),
         cmocka_unit_test_teardown(test_the_label_follows_the_bound_claim, reset),
