@@ -10,6 +10,7 @@
 
 #include "io/io_priv.h"
 #include "io/net/ring.h"
+#include "io/tls/handshake_queue.h"
 #include "util/fatal.h"
 
 #define FILES_WANTED 65536u
@@ -54,7 +55,7 @@ static void on_turn(uv_prepare_t *h)
         if (!did) break;
     }
     io__net_flush(&l->net);
-    if (may_block(l)) {
+    if (!io__handshake_run(&l->net) && may_block(l)) {
         uv_idle_stop(&l->busy);
         io__clock_program(&l->clock);
     } else {

@@ -6,8 +6,6 @@
 #define MEMBER_NAME "member.quorumfs.invalid" /* the server name in a node's first message */
 #define NAME_WITHIN 512                       /* bytes of that message */
 
-static struct clock *clock_of(const struct io__conn *c) { return &c->net->loop->clock.base; }
-
 void io__handshake_announce(const struct io__conn *c)
 {
     const struct io__identity *identity = c->net->tls.identity;
@@ -21,15 +19,17 @@ static bool is_announced(const struct io__conn *c)
     return n > 0 && memmem(head, (size_t)n, MEMBER_NAME, strlen(MEMBER_NAME));
 }
 
-static void run_next(struct timer *timer)
+bool io__handshake_run(struct io__net *n)
 {
-    struct io__handshake_queue *q = timer->arg;
+    struct io__handshake_queue *q = n->tls.handshakes;
+    if (!q) return false;
     struct list *next = list_pop_front(list_empty(&q->urgent) ? &q->fresh : &q->urgent);
-    if (!next) return;
+    if (!next) return false;
     struct io__conn *c = SSL_get_app_data(container_of(next, struct io__tls_conn, ready)->ssl);
     check(c->state == IO_CONN_HANDSHAKE);
-    clock_arm(clock_of(c), timer, 0);
+    c->base.crowded = q->n > IO_HANDSHAKE_CROWD;
     q->step(c);
+    return true;
 }
 
 struct io__conn *io__handshake_admit(struct io__conn *c, void (*step)(struct io__conn *c))
@@ -38,7 +38,7 @@ struct io__conn *io__handshake_admit(struct io__conn *c, void (*step)(struct io_
     struct io__handshake_queue *q = tls->handshakes;
     if (!q) {
         q = tls->handshakes = xmalloc(sizeof *q);
-        *q = (struct io__handshake_queue){.timer = {.fire = run_next, .arg = q}, .step = step};
+        *q = (struct io__handshake_queue){.step = step};
         list_init(&q->all);
         list_init(&q->urgent);
         list_init(&q->fresh);
@@ -62,7 +62,6 @@ void io__handshake_ready(struct io__conn *c)
         list_push_front(&q->fresh, &t->ready);
     else
         list_push_back(&q->urgent, &t->ready);
-    clock_arm(clock_of(c), &q->timer, 0);
 }
 
 void io__handshake_remove(struct io__conn *c)
@@ -70,5 +69,5 @@ void io__handshake_remove(struct io__conn *c)
     struct io__handshake_queue *q = c->net->tls.handshakes;
     check(q->n > 0);
     list_remove(&c->tls->ready);
-    if (--q->n == 0) clock_disarm(clock_of(c), &q->timer);
+    q->n--;
 }

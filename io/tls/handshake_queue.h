@@ -1,18 +1,19 @@
 /* handshake_queue.h - keeps the handshakes of accepted connections from starving the rest of the loop.
  *
- * A step of a handshake takes about a millisecond, and after a failover all mounts dial at once. Ready steps therefore
- * wait here, and the loop runs one in each of its rounds. Members go first, then the handshakes that have begun, and
- * then the newest connection, because the client of the oldest is about to give up. */
+ * A step of a handshake takes milliseconds, and after a failover all mounts dial at once. Ready steps therefore wait
+ * here, and the loop runs one in each iteration, after it has sent its frames. Members go first, then the handshakes
+ * that have begun, and then the newest connection, because the client of the oldest is about to give up. */
 #ifndef QFS_IO_HANDSHAKE_QUEUE_H
 #define QFS_IO_HANDSHAKE_QUEUE_H
 
 #include "io/io_priv.h"
 
+#define IO_HANDSHAKE_CROWD 32u /* With more than this in progress, a node is `crowded` (struct conn). */
+
 struct io__handshake_queue {
     struct list all; /* oldest first */
     unsigned n;
     struct list urgent, fresh; /* the ready ones, in the order in which they run */
-    struct timer timer;
     void (*step)(struct io__conn *c);
 };
 
@@ -24,6 +25,8 @@ void io__handshake_announce(const struct io__conn *c);
 struct io__conn *io__handshake_admit(struct io__conn *c, void (*step)(struct io__conn *c));
 /* Queues the next step of such a connection. Its socket must not be polled until then. */
 void io__handshake_ready(struct io__conn *c);
+/* Runs the next step, and returns false if none was ready. */
+bool io__handshake_run(struct io__net *n);
 void io__handshake_remove(struct io__conn *c);
 
 #endif

@@ -8,7 +8,9 @@
 
 #include "kv/server/server.h"
 
-/* The follower: takes over a client's connection, and closes it if there is no leader to forward to. */
+/* The follower: takes over a client's connection, and closes it if there is no leader to forward to. It also closes
+ * that of a client in a crowd, which has probably timed out in the leader's queue: a tunnel would triple the handshakes
+ * that the client costs the leader. */
 void kv__tunnel_open(struct kv_server *s, struct conn *client);
 void kv__tunnels_free(struct kv_server *s);
 
