@@ -6,7 +6,7 @@
 . "$TOP/tests/real/lib/debian-hosts.sh"
 HOSTS=4
 power_on_with_package
-on 1 "quorumfs init --compression"
+on 1 "quorumfs init"
 for n in 2 3; do on $n "quorumfs join $(on 1 "quorumfs token create")"; done
 for n in 1 2 3 4; do
     on $n "useradd --uid 54321 ann; install -d -o ann /run/ann; ln -sf /usr/bin/quorumfs /usr/sbin/quorumfs"
