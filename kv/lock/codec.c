@@ -1,4 +1,4 @@
-/* codec.c - the encoding of lock records in rows, operations and replies. docs/dev/FORMATS.md has a record.
+/* codec.c - the encoding of lock records in rows, operations and replies.
  *
  * kv/lock/table.h numbers the actions, flags and outcomes. A *lock result* is u8 outcome and three u8 booleans: the
  * owner holds a lock, other mounts use the file, the table is delegated. Records follow: the conflicting lock for
@@ -9,7 +9,12 @@
  * request for one has the session's held locks and the granted scope, which includes them. LOCK_RETURN and
  * LOCK_RECLAIM accept only shared locks within that scope. LOCK_RECLAIM can take two steps (kv/lock/reclaim.h). An
  * upgrade of a mount saves a read delegation as a recalled table. The end of a session that has only read
- * delegations does not fence its streams, so a mount that held a lock must not continue them. */
+ * delegations does not fence its streams, so a mount that held a lock must not continue them.
+ *
+ * A *lock record* is u64 session, owner, first byte, last byte, request id; u32 pid; u8 kind, type and state
+ * (kv/lock/lock.h). A *lock entry* is u64 ino, a record, text16 path and text16 mount name. LOCK and LOCK_QUERY
+ * carry one record and LOCK_RETURN the table, and each returns a lock result. LOCK_LIST and LOCK_POLL return lock
+ * entries, the latter with their digest in off. */
 #include "kv/lock/table.h"
 
 #include "base/codec.h"

@@ -1,4 +1,16 @@
-/* copies.c - see copies.h. */
+/* copies.c - see copies.h.
+ *
+ * The flags of COPIES_SET select the settings to change. The length of COPIES_RECORD is the number that `auto`
+ * stands for. PARITY_SET has on or off as flags, K or 0 as mode, and the age in seconds as offset. PARITY_SCOPE adds
+ * as length the P for parity volumes, or 0 for all data.
+ *
+ * The inode of each MEMBER_* operation and of BAND_CONFIRM is a member's id. MEMBER_MARK sets the flags that the
+ * mode selects. MEMBER_SILENT has the seconds of silence as length. MEMBER_SPACE has the capacity as offset, and the
+ * size of the disks as length. MEMBER_ZONE has the zone or nothing as name.
+ *
+ * BAND_CONFIRM has the data of the frame CLAIMS. BAND_ASSIGN has the u64 holders as data, and as inode the last
+ * entry that its sender saw. BAND_CODE adds K as mode, and as length the last index of a band whose columns a new
+ * code adopts. BAND_MIX is the same for a mixed code. */
 #include "kv/proto/copies.h"
 
 #include "base/codec.h"

@@ -1,8 +1,14 @@
-/* lease.c - wire formats of the lease protocol. docs/dev/FORMATS.md lists the other fields.
+/* lease.c - wire formats of the lease protocol.
  *
  * A *renewal* is u64 epoch (0: refused), i64 wall time and u8 flags (1 space credit; 2 a bytes32 list of
  * kv/proto/tight.h follows). A *lease update* is a renewal followed by images: u64 ino, u8 kind (enum
- * kv_image_kind), level, bytes32 inode rows and bytes32 entry rows (fs/partial.c). */
+ * kv_image_kind), level, bytes32 inode rows and bytes32 entry rows (fs/partial.c).
+ *
+ * A *level* is a u8: 0 none, 1 name, 2 attributes, 3 shared, 4 exclusive. A *lease request* is u64 ino, the wanted
+ * level and the cached level. A *stream record* is u64 ino (of a created inode, or 0), bytes32 operation and i64
+ * time; a returned lease has its ino, an empty operation and the remaining level. A record can be a FALLOCATE that
+ * only reserves, and at most 1 MiB. A stream is named after its first epoch. A *condition* is u64 ino, u64 version,
+ * i64 ctime and u8 unlinked (the file may be gone). The hash of LEASE_PAGE is hash64(). */
 #include "kv/proto/wire.h"
 
 #include "base/codec.h"

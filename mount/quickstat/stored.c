@@ -1,7 +1,11 @@
-/* stored.c - keeps the last known replies on the local disk. docs/dev/FORMATS.md has the layout.
+/* stored.c - keeps the last known replies on the local disk.
  *
  * All mounts of one directory of a cluster share the file for the root. Each mount has a second one for its bound
- * directories, which serves its successor after a crash. */
+ * directories, which serves its successor after a crash.
+ *
+ * Each record has a u64 inode (0 for the root), a u8 enum root_query and a value with a u32 length. The value is the
+ * encoded reply of a GETATTR, and the reply's data for other queries. The file ends with the hash64() of the
+ * records, seeded with MAGIC. */
 #include <inttypes.h>
 #include <libgen.h>
 #include <limits.h>
