@@ -195,8 +195,8 @@ After a rescue:
 
 # CRASHES AND UPGRADES
 
-Each mount has an idle child process, *qfs-guard*, which starts a new mount process within a second of a crash.
-Frequent crashes leave a dead mount, on which calls fail with ENOTCONN.
+The child process *qfs-guard* starts a new mount process within a second of a crash. Frequent crashes leave a dead
+mount, on which calls fail with ENOTCONN.
 
 Calls that were in flight, including waits for a lock, fail with ECONNABORTED, and a page fault raises SIGBUS.
 An interrupted change takes effect at most once, and before any later call.
@@ -215,9 +215,7 @@ If a crash may have lost write-back changes, the log says so, and *fsync* fails 
 was open and for each changed file and directory. The descriptors that wrote return EIO, and those files cannot
 be renamed until they are written again, even after further restarts.
 
-A mount that was started with *-f* is not restarted.
-
-Mounting again at the same path replaces a dead or restarted mount.
+A mount that was started with *-f* is not restarted. Mounting again at the same path replaces a dead or restarted mount.
 
 For *--upgrade*, programs pause only while the calls in flight end and the new program starts, with an empty cache. No
 call fails, and locks, refused pages of mappings and the process id stay as they are.

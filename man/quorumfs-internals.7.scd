@@ -12,17 +12,17 @@ This page has the rules and limits that users rarely meet.
 
 ## Reserved space
 
-Every write passes through the log of every member, so each reserves space for data in transit: 48 MiB plus up to 4 %
-of the smallest disk, and about 2 GiB at most. No reserve is needed if there is no witness and every member keeps
-everything. A reservation by *fallocate*(2) holds back a further twelfth of its size for the log's overhead.
+Each member reserves space for data in transit: 48 MiB plus up to 4 % of the smallest disk, and about 2 GiB at most. No
+reserve is needed if there is no witness and every member keeps everything. A reservation by *fallocate*(2) holds back a
+further twelfth of its size for the log's overhead.
 
 ## Full disks
 
 If another program or a quota of the filesystem has filled a member's disk, the member counts as faulty. Any other
 full member limits the space of the cluster. Space for which a filesystem has no inodes counts as taken.
 
-Deleted data shares log segments with live data, which *compaction* has to copy first. A disk therefore holds up to
-about twice the live data until it is nearly full. Writes that need the space wait for it.
+*Compaction* frees deleted data late, so a disk holds up to about twice the live data until it is nearly full. Writes
+that need the space wait for it.
 
 On btrfs, ZFS and bcachefs, a node keeps up to 32 MiB in .reserve-\* files, so that it can continue on a full disk.
 Only btrfs is tested. There, the node's files get the attribute C, so btrfs neither copies, compresses nor checksums
@@ -115,7 +115,7 @@ A node watches the RAM of its machine or container, the limits of its control gr
 *ulimit -d* and *-v*. It warns when a limit is near, and logs "out of memory" and exits just before it is reached,
 unless it can swap or other programs use most of the memory.
 
-The lowest of these limits determines the node's budget for metadata. Members on one machine divide a limit that they
+The lowest of these limits determines its budget for metadata. Members on one machine divide a limit that they
 share. A node that is short of memory ends the running backups.
 
 A node refuses more kinds of request as its metadata grows. It never refuses to read or delete.
