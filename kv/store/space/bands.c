@@ -2,15 +2,9 @@
 #include "fs/data/parity_mark.h"
 #include "kv/store/store.h"
 
-enum { KEY_MAX = 1 + ORDERED_MAX, K_MIXED = 128 };
+enum { K_MIXED = 128 };
 
 /* ---- rows ---- */
-
-static struct slice key_of(uint8_t key[KEY_MAX], uint64_t last)
-{
-    key[0] = ROW_BAND;
-    return slice_of(key, 1 + store_ordered(key + 1, last));
-}
 
 static void put_members(struct buf *out, const struct band_members *set)
 {
@@ -112,9 +106,8 @@ bool kv__band_row_valid(struct slice key, struct slice value)
 
 bool kv__band_from(const struct omap *map, uint64_t index, struct band *out)
 {
-    uint8_t from[KEY_MAX];
     struct omap_iter it;
-    if (!omap_seek(&it, map, key_of(from, index)) || omap_iter_key(&it).p[0] != ROW_BAND) return false;
+    if (!omap_seek(&it, map, ROW_KEY(ROW_BAND, index)) || omap_iter_key(&it).p[0] != ROW_BAND) return false;
     check(decode(omap_iter_key(&it), omap_iter_value(&it), out));
     return true;
 }
@@ -134,7 +127,6 @@ bool kv__band_of_range(const struct fs *fs, struct fs_loc loc, struct band *out)
 
 static void save(struct kv__store *st, const struct band *b)
 {
-    uint8_t key[KEY_MAX];
     struct buf *row = &st->scratch;
     buf_clear(row);
     put_u64(row, b->first);
@@ -151,7 +143,7 @@ static void save(struct kv__store *st, const struct band *b)
         put_code(row, &b->code, b->holders.n);
         put_code(row, &b->kept_code, b->keepers.n);
     }
-    omap_put(st->map, key_of(key, b->last), buf_slice(row));
+    omap_put(st->map, ROW_KEY(ROW_BAND, b->last), buf_slice(row));
     if (st->cb.band) st->cb.band(st->cb.arg, b);
 }
 
@@ -233,13 +225,12 @@ void kv__bands_load(struct kv__store *st)
 /* Deletes the rows of the bands at the positions from `from` up to but excluding `to`. Returns their sum. */
 static struct kv__band_size delete_bands(struct kv__store *st, size_t from, size_t to)
 {
-    uint8_t key[KEY_MAX];
     struct kv__band_size sum = {0};
     if (from == to) return sum;
     for (size_t i = from; i < to; i++) {
         sum.bytes += sizes(st)[i].bytes;
         sum.marked += sizes(st)[i].marked;
-        omap_del(st->map, key_of(key, sizes(st)[i].last));
+        omap_del(st->map, ROW_KEY(ROW_BAND, sizes(st)[i].last));
     }
     memmove(sizes(st) + from, sizes(st) + to, (kv__bands_count(st) - to) * sizeof(struct kv__band_size));
     st->band_sizes.bands.n -= (to - from) * sizeof(struct kv__band_size);

@@ -5,16 +5,6 @@
 
 static const uint8_t settings_key[] = {ROW_COPIES};
 
-struct member_key {
-    uint8_t bytes[1 + ORDERED_MAX];
-};
-
-static struct slice key_of(uint64_t id, struct member_key *key)
-{
-    key->bytes[0] = ROW_MEMBER_FLAGS;
-    return slice_of(key->bytes, 1 + store_ordered(key->bytes + 1, id));
-}
-
 struct kv_copies kv__copies_load(const struct omap *map)
 {
     const struct kv_copies defaults = {.copies = KV_COPIES_ALL, .min = 1, .out_after_s = KV_OUT_AFTER_DEFAULT_S};
@@ -39,10 +29,9 @@ struct member_row {
 
 static struct member_row load_member(const struct omap *map, uint64_t id)
 {
-    struct member_key key;
     struct member_row member = {0};
     struct slice row;
-    if (!omap_get(map, key_of(id, &key), &row)) return member;
+    if (!omap_get(map, ROW_KEY(ROW_MEMBER_FLAGS, id), &row)) return member;
     struct reader in = reader_of(row);
     member.flags = get_u8(&in);
     member.silence = get_u32(&in);
@@ -59,10 +48,9 @@ struct slice kv__member_zone(const struct omap *map, uint64_t id) { return load_
 
 uint64_t kv__member_flagged_after(const struct omap *map, uint64_t after)
 {
-    struct member_key key;
     struct omap_iter it;
     uint64_t id = 0;
-    if (after == UINT64_MAX || !omap_seek(&it, map, key_of(after + 1, &key))) return 0;
+    if (after == UINT64_MAX || !omap_seek(&it, map, ROW_KEY(ROW_MEMBER_FLAGS, after + 1))) return 0;
     struct slice found = omap_iter_key(&it);
     return found.p[0] == ROW_MEMBER_FLAGS && load_ordered(slice_sub(found, 1, found.n - 1), &id) ? id : 0;
 }
@@ -123,7 +111,6 @@ static int set_parity(struct omap *map, const struct kv_op *op)
 
 static int save_member(struct omap *map, uint64_t id, const struct member_row *member)
 {
-    struct member_key key;
     struct buf row = {0};
     if (id == 0) return -EINVAL;
     put_u8(&row, (uint8_t)member->flags);
@@ -134,9 +121,9 @@ static int save_member(struct omap *map, uint64_t id, const struct member_row *m
     }
     if (member->zone.n) put_slice16(&row, member->zone);
     if (member->flags || row.n > 1)
-        omap_put(map, key_of(id, &key), buf_slice(&row));
+        omap_put(map, ROW_KEY(ROW_MEMBER_FLAGS, id), buf_slice(&row));
     else
-        omap_del(map, key_of(id, &key));
+        omap_del(map, ROW_KEY(ROW_MEMBER_FLAGS, id));
     buf_free(&row);
     return 0;
 }
