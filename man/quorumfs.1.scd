@@ -401,11 +401,12 @@ Otherwise the JSON object has the following fields. *status --json* has it in th
 	How many more members can lose their disks, the capacity for file data, and the part that is free without any
 	wait
 
-*bytes\_by\_copies*
-	File data with 0, 1, 2 and so on reachable copies.
+*bytes\_by\_copies*, *volume\_columns\_by\_copies*
+	File data with 0, 1, 2 and so on reachable copies, and the part of it that *parity on --volumes* has coded.
+	Columns count as the copies that survive as many losses.
 
 *short\_bytes*, *moving\_bytes*, *move\_bytes\_per\_second*, *obstacle*
-	Data that lacks a copy, data that has yet to be copied, the recent speed, and why that cannot finish, or null
+	Data that lacks a copy or column, data that has yet to be copied, the recent speed, and why that cannot finish, or null
 
 *members*
 	For each: *id*, *witness*, *reachable*, *state* (*in*, *out* or *draining*), *held\_bytes*

@@ -154,9 +154,9 @@ static void explain_unused_space(struct change *c, uint64_t disk_bytes, const st
     if (after->copies < 2 || gain >= disk_bytes / after->copies / 2) return;
     bool is_nothing = gain < disk_bytes / NEGLIGIBLE_PART;
     change__warn(c,
-                 "note: %s adds %s space for now, because each byte has %u copies on different machines, and the "
+                 "note: %s adds %s space for now, because each %sbyte has %u copies on different machines, and the "
                  "other machines have no space to match it. Add disks to them too, or see `quorumfs copies --help`",
-                 c->intent.disks.added, is_nothing ? "no" : "little", after->copies);
+                 c->intent.disks.added, is_nothing ? "no" : "little", after->columns ? "new " : "", after->copies);
 }
 
 /* Without a leader, no data moves to other members, so this machine's disks have to take all of it. Half of the data

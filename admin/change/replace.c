@@ -1,7 +1,10 @@
 /* replace.c - the steps that connect the addition of one member with the removal of another. */
 #include "admin/change/step.h"
 
+#include <stdlib.h>
+
 #include "admin/client/reports/catch_up.h"
+#include "admin/client/reports/copies.h"
 #include "admin/client/reports/zones.h"
 #include "kv/proto/zone.h"
 
@@ -89,15 +92,16 @@ enum step_result change__choose_predecessor(struct change *c)
 
 static void warn_of_missing_copies(struct change *c, const struct kv_copies_status *s)
 {
+    const struct status *leader = &change__leader(c)->status;
     uint64_t unreadable = s->bytes_by_copies[0];
-    if (s->short_bytes > unreadable)
-        change__warn(c, "warning: %s of file data still has fewer than %s; see `quorumfs status`",
-                     sized(s->short_bytes - unreadable).text, counted(s->effective, "copy", "copies").text);
+    char *shortfall = copies_shortfall(leader);
+    if (s->short_bytes > unreadable) change__warn(c, "warning: %s; see `quorumfs status`", shortfall);
+    free(shortfall);
     if (unreadable && c->brings_stores)
         change__warn(c,
-                     "warning: %s of file data has no reachable copy. If %s had other stores, name all of them with "
+                     "warning: %s of file data has %s. If %s had other stores, name all of them with "
                      "--store, and repeat the command. Otherwise see `quorumfs status`",
-                     sized(unreadable).text, change__label(c, c->intent.leaves).text);
+                     sized(unreadable).text, copies_remains(leader), change__label(c, c->intent.leaves).text);
 }
 
 /* The replacement itself has succeeded, so a repair that cannot finish is only a warning. */

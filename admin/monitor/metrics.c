@@ -199,7 +199,7 @@ static void placed(FILE *to, const struct metric *m, const struct node_facts *n)
 {
     struct kv_copies_status status;
     if (!copies_of_node(n, &status)) return;
-    json_t *object = placement_json(&status), *value = json_object_get(object, m->key);
+    json_t *object = placement_json(&n->status), *value = json_object_get(object, m->key);
     const json_t *members = json_object_get(object, "members");
     if (json_is_integer(value)) sample(to, m, n, (uint64_t)json_integer_value(value));
     for (size_t i = 0; i < json_array_size(value); i++)
@@ -247,8 +247,9 @@ static const struct metric metrics[] = {
     {"store_faulty", "gauge", per_disk, NULL, "1 if the node cannot use that directory."},
     {"copies", "gauge", placed, "copies", "The number of members that should keep each byte."},
     {"data_survives_failures", "gauge", placed, "survives", "How many members can be lost without losing data."},
-    {"data_bytes", "gauge", placed, "bytes_by_copies", "File data by its number of reachable copies."},
-    {"data_short_bytes", "gauge", placed, "short_bytes", "File data that has fewer copies than it should."},
+    {"data_bytes", "gauge", placed, "bytes_by_copies",
+     "File data by its reachable copies, or what its columns are worth."},
+    {"data_short_bytes", "gauge", placed, "short_bytes", "File data that has fewer copies or columns than it should."},
     {"data_moving_bytes", "gauge", placed, "moving_bytes", "File data that has yet to be copied to another member."},
     {"parity_data_columns", "gauge", parity, "data_columns", "The data columns that old data gets, or 0 for copies."},
     {"parity_coded_bytes", "gauge", parity, "coded_bytes", "File data that is kept in columns with parity."},

@@ -85,8 +85,8 @@ json_t *outlook_of_files(const struct cluster_facts *f, const struct problems *l
     const char *writes = refuses ? "Writes fail." : "Writes continue.";
     copies_of_cluster(f, &copies);
     if (copies.bytes_by_copies[0])
-        return json_sprintf("Some files are not readable, because %s of file data has no reachable copy. %s",
-                            sized(copies.bytes_by_copies[0]).text, writes);
+        return json_sprintf("Some files are not readable, because %s of file data has %s. %s",
+                            sized(copies.bytes_by_copies[0]).text, copies_remains(&f->nodes[f->leader].status), writes);
     if (problems_find(list, PROBLEM_DATA_LOST, 0))
         return json_sprintf("Some files are not readable, because a member reports lost data. %s", writes);
     return json_sprintf("All files are still readable. %s", writes);
@@ -112,8 +112,9 @@ static json_t *repair_without(const struct cluster_facts *f, const struct kv_cop
     const uint64_t left = plan_minus(copies->settings.out_after_s, silence ? silence->seconds : 0);
     const struct forecast_change removal = {.leave = id, .settings = &copies->settings};
     if (!others_suffice(copies))
-        return json_string("The repair will not start by itself, because too few other members can take the missing "
-                           "copies. A member that returns catches up by itself.");
+        return json_sprintf("The repair will not start by itself, because too few other members can take the missing "
+                            "%s. A member that returns catches up by itself.",
+                            copies_forms(copies));
     if (preview_forecast(f, &removal).excess_bytes)
         return json_string("The repair cannot finish by itself, because the other members have too little free space. "
                            "A member that returns catches up by itself.");
@@ -149,7 +150,8 @@ json_t *outlook_of_repair(const struct cluster_facts *f, const struct problems *
     copies_of_cluster(f, &copies);
     const uint64_t awaited = copies.reports_pending ? 0 : awaited_holder(&copies, list);
     if (copies.bytes_by_copies[0] && !copies.reports_pending)
-        return json_string("Data without a reachable copy will not be repaired by itself; follow the remedy.");
+        return json_sprintf("Data with %s will not be repaired by itself; follow the remedy.",
+                            copies_remains(&f->nodes[f->leader].status));
     if (awaited) return repair_without(f, &copies, awaited);
     if (problems_find(list, PROBLEM_REPAIR_STUCK, 0) && copies_obstacle(copies.stuck))
         return json_sprintf("The repair cannot finish by itself, because %s.", copies_obstacle(copies.stuck));
@@ -164,7 +166,7 @@ json_t *outlook_of_repair(const struct cluster_facts *f, const struct problems *
     if (all_pass) return json_string("The repair has started by itself.");
     if (some_pass) return json_string("A repair has started by itself, but other problems need their remedies.");
     if (copies.placing && !copies.short_bytes && !problems_find(list, PROBLEM_DATA_LOST, 0))
-        return json_string(
-            "All data has its copies, but the problems will not end by themselves; follow the remedies.");
+        return json_sprintf("All data has its %s, but the problems will not end by themselves; follow the remedies.",
+                            copies_forms(&copies));
     return json_string("No repair will start by itself; follow the remedies.");
 }

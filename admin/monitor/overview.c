@@ -87,7 +87,8 @@ void report_overview(FILE *to, const struct cluster_facts *f, const struct probl
     json_object_set_new(root, "files_outlook", outlook_of_files(f, problems));
     json_object_set_new(root, "repair_outlook", outlook_of_repair(f, problems));
     json_set_number(root, "survives", health_survives(f));
-    json_object_set_new(root, "copies", copies_of_cluster(f, &copies) ? placement_json(&copies) : json_null());
+    json_object_set_new(root, "copies",
+                        copies_of_cluster(f, &copies) ? placement_json(&f->nodes[f->leader].status) : json_null());
     json_object_set_new(root, "mount_activity", clients_json(f, true));
     json_set_number(root, "sampled_ms", sampled_ms);
     for (unsigned i = 0; i < f->n; i++) json_array_append_new(members, describe_member(f, &f->nodes[i], problems));

@@ -213,7 +213,11 @@ function parityLine(p) {
 function copiesLines(c, clusterSurvives, snapshotBytes) {
   const copies = n => n === 0 ? "no reachable copy" : n === 1 ? "1 copy" : `${n} copies`;
   const survives = c.survives ? `the loss of ${c.survives} member${c.survives > 1 ? "s" : ""}` : "no failure";
-  const amounts = c.bytes_by_copies.flatMap((size, n) => size ? [`${bytes(size)} with ${copies(n)}`] : []).reverse();
+  const columns = n => n === 0 ? "too few reachable columns" :
+    `columns that survive ${n === 1 ? "no loss" : n === 2 ? "1 loss" : `${n - 1} losses`}`;
+  const list = (sizes, form) => sizes.flatMap((size, n) => size ? [`${bytes(size)} with ${form(n)}`] : []).reverse();
+  const coded = c.volume_columns_by_copies ?? [];
+  const amounts = [...list(c.bytes_by_copies.map((size, n) => size - (coded[n] ?? 0)), copies), ...list(coded, columns)];
   const rate = c.move_bytes_per_second ? ` at ${bytes(c.move_bytes_per_second)}/s` : "";
   const caveat = c.survives > clusterSurvives ? ", but the cluster may then stop" : "";
   const total = c.bytes_by_copies.reduce((sum, size) => sum + size, 0);

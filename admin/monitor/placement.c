@@ -1,18 +1,26 @@
 /* placement.c - see placement.h. */
 #include "admin/monitor/placement.h"
 
+#include <stdlib.h>
+
 #include "base/format.h"
 #include "admin/client/member_name.h"
 #include "admin/client/reports/copies.h"
 #include "admin/monitor/remedy.h"
 #include "util/json.h"
 
-static void print_bytes_by_copies(FILE *to, const struct kv_copies_status *status)
+static void print_bytes_by_copies(FILE *to, const struct copies_kinds *kinds)
 {
-    for (unsigned copies = RAFT_PEERS_MAX + 1; copies-- > 0;)
-        if (status->bytes_by_copies[copies])
-            fprintf(to, "  %s: %s\n", copies ? counted(copies, "copy", "copies").text : "no reachable copy",
-                    sized(status->bytes_by_copies[copies]).text);
+    for (unsigned copies = RAFT_PEERS_MAX; copies > 0; copies--)
+        if (kinds->whole[copies])
+            fprintf(to, "  %s: %s\n", counted(copies, "copy", "copies").text, sized(kinds->whole[copies]).text);
+    for (unsigned copies = RAFT_PEERS_MAX; copies > 0; copies--)
+        if (kinds->columns[copies])
+            fprintf(to, "  columns that survive %s: %s\n",
+                    copies > 1 ? counted(copies - 1, "loss", "losses").text : "no loss",
+                    sized(kinds->columns[copies]).text);
+    if (kinds->whole[0]) fprintf(to, "  no reachable copy: %s\n", sized(kinds->whole[0]).text);
+    if (kinds->columns[0]) fprintf(to, "  too few reachable columns: %s\n", sized(kinds->columns[0]).text);
 }
 
 static bool is_stuck(const struct kv_copies_status *status)
@@ -33,7 +41,8 @@ void placement_print(FILE *to, const struct cluster_facts *f, const struct kv_co
         fprintf(to, "; the data survives the loss of %s\n", counted(status->survives, "member", "members").text);
     else
         fputs("; the data survives no failure\n", to);
-    print_bytes_by_copies(to, status);
+    const struct copies_kinds kinds = copies_kinds_of(&f->nodes[f->leader].status);
+    print_bytes_by_copies(to, &kinds);
     if (is_stuck(status))
         fprintf(to, "stuck: %s, because %s\n", sized(max_u64(status->moving_bytes, status->short_bytes)).text,
                 copies_obstacle(status->stuck));
@@ -164,10 +173,20 @@ static json_t *member_json(const struct kv_member_copies *m)
     return object;
 }
 
-json_t *placement_json(const struct kv_copies_status *status)
+static json_t *amounts_json(const uint64_t by_copies[RAFT_PEERS_MAX + 1], uint32_t members)
 {
+    json_t *array = json_array();
+    for (uint32_t copies = 0; copies <= members; copies++)
+        json_array_append_new(array, json_integer((json_int_t)by_copies[copies]));
+    return array;
+}
+
+json_t *placement_json(const struct status *leader)
+{
+    const struct kv_copies_status *status = leader->copies;
+    const struct copies_kinds kinds = copies_kinds_of(leader);
     json_t *object = json_pack("{ss}", "setting", copies_setting(&status->settings).text);
-    json_t *by_copies = json_array(), *members = json_array();
+    json_t *members = json_array();
     json_set_number(object, "copies", status->effective);
     json_set_number(object, "min", status->settings.min);
     json_set_number(object, "repair_after_seconds", status->settings.out_after_s);
@@ -180,21 +199,25 @@ json_t *placement_json(const struct kv_copies_status *status)
     json_set_number(object, "move_bytes_per_second", status->move_rate);
     json_object_set_new(object, "obstacle",
                         is_stuck(status) ? json_string(copies_obstacle(status->stuck)) : json_null());
-    for (uint32_t copies = 0; copies <= status->nmembers; copies++)
-        json_array_append_new(by_copies, json_integer((json_int_t)status->bytes_by_copies[copies]));
     for (uint32_t i = 0; i < status->nmembers; i++) json_array_append_new(members, member_json(&status->members[i]));
-    json_object_set_new(object, "bytes_by_copies", by_copies);
+    json_object_set_new(object, "bytes_by_copies", amounts_json(status->bytes_by_copies, status->nmembers));
+    json_object_set_new(object, "volume_columns_by_copies", amounts_json(kinds.columns, status->nmembers));
     json_object_set_new(object, "members", members);
     json_object_set_new(object, "parity", placement_parity_json(status));
     return object;
 }
 
-/* Returns how many copies the worst readable data lacks. */
-static unsigned copies_lacking(const struct kv_copies_status *status)
+/* The grade is the number of copies by which the weakest of that data falls short of the setting. */
+static void add_missing_copies(struct problems *list, const struct status *leader, enum problem_remedy remedy)
 {
-    for (unsigned copies = 1; copies < min_u64(status->effective, RAFT_PEERS_MAX); copies++)
-        if (status->bytes_by_copies[copies]) return status->effective - copies;
-    return 0;
+    const struct copies_kinds kinds = copies_kinds_of(leader);
+    const unsigned wanted = (unsigned)min_u64(leader->copies->effective, RAFT_PEERS_MAX);
+    unsigned fewest = 1;
+    while (fewest < wanted && !kinds.whole[fewest] && !(fewest < kinds.column_target && kinds.columns[fewest]))
+        fewest++;
+    char *text = copies_shortfall(leader);
+    PROBLEM_ADD(list, COPIES_MISSING, .detail = text, .remedy = remedy, .grade = plan_minus(wanted, fewest));
+    free(text);
 }
 
 static void check_move(struct problems *list, const struct cluster_facts *f, const struct node_facts *n,
@@ -214,12 +237,12 @@ static void check_drained(struct problems *list, const struct cluster_facts *f, 
     const struct kv_member_copies *m = kv_copies_member(status, n->member.id);
     if (!m || m->state != KV_MEMBER_DRAINING || m->witness || m->held_bytes) return;
     unsigned wanted = kv_copies_effective(&status->settings, f->voters, copies_storage_members(status));
+    const struct copies_kinds kinds = copies_kinds_of(&f->nodes[f->leader].status);
     uint64_t bytes = 0;
-    for (unsigned copies = 1; copies < wanted; copies++) bytes += status->bytes_by_copies[copies];
-    if (bytes && wanted > status->effective)
-        PROBLEM_ADD(list, COPIES_MISSING, .node = n, .amount = sized(bytes).text,
-                    .detail = counted(wanted, "copy", "copies").text, .remedy = REMEDY_CANCEL_REMOVAL,
-                    .grade = wanted - status->effective);
+    for (unsigned copies = 1; copies < wanted; copies++) bytes += kinds.whole[copies];
+    if (!bytes || wanted <= status->effective) return;
+    PROBLEM_ADD(list, COPIES_MISSING, .node = n, .detail = copies_fewer_than(bytes, wanted).text,
+                .remedy = REMEDY_CANCEL_REMOVAL, .grade = wanted - status->effective);
 }
 
 static void add_stuck_repair(struct problems *list, const struct cluster_facts *f, enum kv_stuck stuck,
@@ -263,6 +286,7 @@ static struct words unreachable_amount(const struct cluster_facts *f, uint64_t b
 /* With full copies, the rules about single members already report everything. */
 void placement_problems(struct problems *list, const struct cluster_facts *f, const struct kv_copies_status *status)
 {
+    const struct status *leader = &f->nodes[f->leader].status;
     uint64_t unreachable = status->bytes_by_copies[0];
     enum problem_remedy remedy = remedy_for_copies(f, status->stuck);
     if (!status->placing) return;
@@ -270,11 +294,8 @@ void placement_problems(struct problems *list, const struct cluster_facts *f, co
         remedy = fits_without_absent(f) ? REMEDY_REPLACE_HOLDER : REMEDY_ONLY_REPLACE_HOLDER;
     if (unreachable)
         PROBLEM_ADD(list, DATA_UNREACHABLE, .amount = unreachable_amount(f, unreachable).text,
-                    .remedy = remedy_for_loss(f));
-    if (status->short_bytes > unreachable)
-        PROBLEM_ADD(list, COPIES_MISSING, .amount = sized(status->short_bytes - unreachable).text,
-                    .detail = counted(status->effective, "copy", "copies").text, .remedy = remedy,
-                    .grade = copies_lacking(status));
+                    .detail = copies_remains(leader), .remedy = remedy_for_loss(f));
+    if (status->short_bytes > unreachable) add_missing_copies(list, leader, remedy);
     if (status->stuck && status->short_bytes > unreachable) add_stuck_repair(list, f, status->stuck, remedy);
     for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++) {
         if (!n->is_member) continue;

@@ -133,7 +133,7 @@ static bool acts_on_cluster(const char *command)
     char word[16] = "", verb[16] = "";
     if (sscanf(command, "quorumfs %15[a-z] %15[a-z]", word, verb) < 1) return false;
     if (strcmp(word, "disk") == 0) return strcmp(verb, "list") == 0;
-    return text_word_position("copies du member quota scrub snapshot standby status token volume", word) >= 0;
+    return text_word_position("copies du member parity quota scrub snapshot standby status token volume", word) >= 0;
 }
 
 static char *expand(const struct problems *list, const char *template, const struct problem_case *c)

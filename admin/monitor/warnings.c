@@ -320,6 +320,17 @@ static void check_membership(struct problems *list, const struct cluster_facts *
 
 /* ---- zones ---- */
 
+/* More copies do not give the parity volumes more columns, so those may need a second step. */
+static enum problem_remedy remedy_for_zone(const struct cluster_facts *f, const struct kv_copies_status *copies,
+                                           uint64_t storing)
+{
+    const unsigned members = copies_storage_members(copies);
+    if (storing >= copies->effective) return storing < members ? REMEDY_OUTNUMBER_ZONE : REMEDY_USUAL;
+    const unsigned parities = kv_volume_parities(f->voters, copies->effective);
+    const bool widens = copies->settings.parity.volume_parities && parities >= storing;
+    return widens && BAND_K_MIN + parities <= members ? REMEDY_WIDEN_PARITY : REMEDY_USUAL;
+}
+
 /* The operator can accept a layout. The warning returns when the members of the zone or the kind of risk change. */
 static void check_zone(void *arg, const struct zone_warning *w)
 {
@@ -332,12 +343,12 @@ static void check_zone(void *arg, const struct zone_warning *w)
         storing += member && !member->witness;
         event += hash_mix(w->zone->ids[i]);
     }
-    const bool copies_help = lasting == ZONE_HOLDS_COPIES && copies && storing < copies_storage_members(copies);
+    const bool may_grow = lasting == ZONE_HOLDS_COPIES && copies;
     PROBLEM_ADD(list, ZONE_AT_RISK, .kind = "zone", .name = w->zone->name.text, .detail = w->members, .amount = w->harm,
                 .advice = shown_number((struct status_number){true, storing + 1}).text, .event = lasting ? event : 0,
-                .remedy = !lasting      ? REMEDY_HELP_OTHER_ZONES
-                          : copies_help ? REMEDY_OUTNUMBER_ZONE
-                                        : REMEDY_USUAL);
+                .remedy = !lasting   ? REMEDY_HELP_OTHER_ZONES
+                          : may_grow ? remedy_for_zone(list->facts, copies, storing)
+                                     : REMEDY_USUAL);
 }
 
 /* ---- maintenance ---- */

@@ -106,14 +106,15 @@ static int check_wanted(struct copies_args *a, const struct kv_copies_status *st
 }
 
 /* The newest writes are only on a majority of the voters, whatever the setting. */
-static void warn_of_lowering(uint32_t before, uint32_t after, unsigned voters)
+static void warn_of_lowering(uint32_t before, const struct forecast *after)
 {
-    uint64_t survives = min_u64(after - 1, voters / 2);
+    uint64_t survives = min_u64(after->weakest_copies - 1, after->voters / 2);
     notice("warning: with %s instead of %" PRIu32
            ", the data will survive %s%s; losing %s before a repair destroys parts "
            "of most large files",
-           counted(after, "copy", "copies").text, before, survives ? "the loss of " : "no failure",
-           survives ? counted(survives, "member", "members").text : "", counted(after, "member", "members").text);
+           counted(after->copies, "copy", "copies").text, before, survives ? "the loss of " : "no failure",
+           survives ? counted(survives, "member", "members").text : "",
+           counted(after->weakest_copies, "member", "members").text);
 }
 
 static int change(struct admin *j, struct copies_args *a, const struct kv_copies_status *status)
@@ -127,15 +128,15 @@ static int change(struct admin *j, struct copies_args *a, const struct kv_copies
     if (code || a->dry_run) return code;
     code = copies_change(j, kv_op_copies_set(&a->wanted, a->which), "the copies", a->timeout_ms);
     if (code) return code;
-    uint32_t after = preview_forecast(&j->f, &proposal).copies;
-    if (after < status->effective) warn_of_lowering(status->effective, after, j->f.voters);
+    const struct forecast after = preview_forecast(&j->f, &proposal);
+    if (after.copies < status->effective) warn_of_lowering(status->effective, &after);
     return EXIT_OK;
 }
 
 static void show(const struct admin *j, const struct kv_copies_status *status)
 {
     if (j->json) {
-        put_json(placement_json(status), JSON_INDENT(2) | JSON_PRESERVE_ORDER);
+        put_json(placement_json(&j->f.nodes[j->f.leader].status), JSON_INDENT(2) | JSON_PRESERVE_ORDER);
         return;
     }
     placement_print(stdout, &j->f, status);

@@ -192,7 +192,8 @@ static void print_json(const struct cluster_facts *f, const struct problems *pro
     problems_set_json(problems, root);
     json_set_number(root, "survives", health_survives(f));
     struct kv_copies_status copies;
-    json_object_set_new(root, "copies", copies_of_cluster(f, &copies) ? placement_json(&copies) : json_null());
+    json_object_set_new(root, "copies",
+                        copies_of_cluster(f, &copies) ? placement_json(&f->nodes[f->leader].status) : json_null());
     standby_set_json(f, root);
     json_object_set_new(root, "slow", slow_notes(f));
     json_object_set_new(root, "members", members);

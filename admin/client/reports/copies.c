@@ -41,6 +41,59 @@ unsigned copies_storage_members(const struct kv_copies_status *status)
     return count;
 }
 
+struct copies_kinds copies_kinds_of(const struct status *leader)
+{
+    const struct kv_copies_status *status = leader->copies;
+    struct copies_kinds kinds = {.column_target = kv_parity_columns(&status->settings.parity, status->effective) + 1};
+    kinds.column_target = (unsigned)min_u64(kinds.column_target, status->effective);
+    memcpy(kinds.whole, status->bytes_by_copies, sizeof kinds.whole);
+    if (!status->parity.marked_bytes) return kinds;
+    const struct safety_view view = safety_view_of(&leader, 1);
+    struct forecast_input in;
+    safety_input(&view, &in);
+    census_for_each(part, &in.census)
+    {
+        const unsigned copies = census_copies(&part, in.census.budget.reachable);
+        const uint64_t bytes = part.is_marked ? min_u64(part.bytes, kinds.whole[copies]) : 0;
+        kinds.columns[copies] += bytes;
+        kinds.whole[copies] -= bytes;
+    }
+    return kinds;
+}
+
+struct words copies_fewer_than(uint64_t bytes, unsigned copies)
+{
+    struct words w;
+    snprintf(w.text, sizeof w.text, "%.16s of file data has fewer than %.16s", sized(bytes).text,
+             counted(copies, "copy", "copies").text);
+    return w;
+}
+
+char *copies_shortfall(const struct status *leader)
+{
+    const struct kv_copies_status *status = leader->copies;
+    const struct copies_kinds kinds = copies_kinds_of(leader);
+    struct buf text = {0};
+    uint64_t coded = 0;
+    for (unsigned copies = 1; copies < kinds.column_target; copies++) coded += kinds.columns[copies];
+    const uint64_t whole = plan_minus(status->short_bytes, status->bytes_by_copies[0] + coded);
+    if (whole || !coded) buf_printf(&text, "%s", copies_fewer_than(whole, status->effective).text);
+    if (coded) buf_printf(&text, "%s%s of coded file data lacks columns", whole ? ", and " : "", sized(coded).text);
+    return (char *)text.p;
+}
+
+const char *copies_remains(const struct status *leader)
+{
+    const struct copies_kinds kinds = copies_kinds_of(leader);
+    if (!kinds.columns[0]) return "no reachable copy";
+    return kinds.whole[0] ? "no reachable copy or too few columns" : "too few reachable columns";
+}
+
+const char *copies_forms(const struct kv_copies_status *status)
+{
+    return status->parity.coded_bytes || status->parity.columns ? "copies or columns" : "copies";
+}
+
 struct words copies_setting(const struct kv_copies *settings)
 {
     struct words w;

@@ -15,6 +15,24 @@ bool copies_is_witness(const struct cluster_facts *f, const struct node_facts *n
 /* The number of members that are not witnesses. */
 unsigned copies_storage_members(const struct kv_copies_status *status);
 
+/* The leader's bytes_by_copies, divided into the columns of parity volumes and all other data. Columns count as the
+ * copies that survive as many losses. */
+struct copies_kinds {
+    uint64_t whole[RAFT_PEERS_MAX + 1], columns[RAFT_PEERS_MAX + 1];
+    unsigned column_target; /* what the columns should be worth */
+};
+
+/* These three take the status of a leader. */
+struct copies_kinds copies_kinds_of(const struct status *leader);
+/* Says how much readable data lacks copies or columns. The caller frees the text. */
+char *copies_shortfall(const struct status *leader);
+/* Says what the unreadable data has, such as "no reachable copy". */
+const char *copies_remains(const struct status *leader);
+
+/* Such as "1.5G of file data has fewer than 3 copies". */
+struct words copies_fewer_than(uint64_t bytes, unsigned copies);
+/* "copies", or with parity "copies or columns". */
+const char *copies_forms(const struct kv_copies_status *status);
 /* "auto", "all" or a number. */
 struct words copies_setting(const struct kv_copies *settings);
 /* "in", "out" or "draining". */

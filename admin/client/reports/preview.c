@@ -193,7 +193,8 @@ char *preview_objection(const struct cluster_facts *f, const struct forecast_cha
     case FORECAST_NO_QUORUM:
         return explain_quorum(f, &view, &after);
     case FORECAST_UNREADABLE:
-        return str_printf("%s of file data would have no reachable copy", sized(after.bytes_by_copies[0]).text);
+        return str_printf("%s of file data would have no reachable copy%s", sized(after.bytes_by_copies[0]).text,
+                          after.codes_only_volumes ? " or too few columns" : "");
     case FORECAST_TOO_FEW:
         return str_printf("writes would fail, because too few members would run for `quorumfs copies --min`");
     case FORECAST_LOGS_FULL:

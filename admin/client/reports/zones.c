@@ -155,12 +155,14 @@ void zones_set_json(const struct cluster_facts *f, uint64_t id, json_t *object)
 
 /* ---- warnings ---- */
 
-static const char *harm_of(unsigned risks)
+static const char *harm_of(unsigned risks, bool has_parity)
 {
     const bool loses = risks & (ZONE_HOLDS_COPIES | ZONE_LOSES_DATA);
     if (risks & ZONE_HOLDS_VOTES) return loses ? "stop the cluster, and could lose data" : "stop the cluster";
     if (risks & ZONE_STOPS_WRITES) return loses ? "stop writes, and could lose data" : "stop writes";
-    return risks & ZONE_LOSES_DATA ? "lose data" : "lose any data whose copies are placed there";
+    if (risks & ZONE_LOSES_DATA) return "lose data";
+    return has_parity ? "lose any data whose copies or columns are placed there"
+                      : "lose any data whose copies are placed there";
 }
 
 static void put_members(struct buf *out, const struct cluster_facts *f, const struct zone *zone)
@@ -182,8 +184,9 @@ void zones_each_warning(const struct cluster_facts *f, const struct forecast_cha
         const unsigned risks = zone->n > 1 ? safety_zone_risk(&view, change, zone->ids) : 0;
         struct buf members = {0};
         if (!risks) continue;
+        const bool has_parity = safety_forecast(&view, change).codes_only_volumes;
         put_members(&members, f, zone);
-        found(arg, &(struct zone_warning){zone, risks, (const char *)members.p, harm_of(risks)});
+        found(arg, &(struct zone_warning){zone, risks, (const char *)members.p, harm_of(risks, has_parity)});
         buf_free(&members);
     }
 }

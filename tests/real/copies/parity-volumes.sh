@@ -49,6 +49,16 @@ holds "copies == 3 and survives == 1 and parity['scope'] == 'volumes'"
 healthy
 takes $((30 + 3 * 4)) 1 2 3
 
+say "status names the form that each kind of data has"
+expect 0 "^  3 copies: 4\..M$" q status -C "$C"
+[[ $said =~ "columns that survive 1 loss: "(19|20) && $said != *"2 copies"* ]] || die "$said"
+end 3
+await "short_bytes > 20 * $MIB"
+holds "volume_columns_by_copies[1] == parity['coded_bytes'] == bytes_by_copies[1]"
+expect 1 "4\..M of file data has fewer than 3 copies, and (19|20).*M of coded file data lacks columns" q status -C "$C" --check
+run_node 3
+healthy
+
 say "files cross the border in every way"
 both cp films/a/1 docs/cp
 both mv films/a/2 docs/mv

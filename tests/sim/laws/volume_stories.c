@@ -121,6 +121,13 @@ static void join(struct laws *w, unsigned id)
     REQUIRE(w, laws_run_command(w, (struct change_intent){CHANGE_JOIN, .node = id}) == 0);
 }
 
+static bool reports_amount(struct laws *w, enum problem_code code, uint64_t bytes, const char *words)
+{
+    struct laws_text expected;
+    snprintf(expected.text, sizeof expected.text, "%s %s", sized(bytes).text, words);
+    return laws_reports(w, code, 0, expected.text);
+}
+
 /* ---- both promises ---- */
 
 static void films_and_documents_share_three_machines(uint64_t seed)
@@ -176,10 +183,15 @@ static void preview_lists_only_the_films(uint64_t seed)
     laws_switch_off(w, first);
     laws_sleep(w, LAWS_NOTICE_MS);
     REQUIRE(w, kv_copies_member(laws_copies(w), laws_id(second))->last_copy_bytes == films * FILE_BYTES);
+    const uint64_t documents = films * FILE_BYTES / 4;
+    REQUIRE(w, reports_amount(w, PROBLEM_COPIES_MISSING, documents, "of file data has fewer than 3 copies, and"));
+    REQUIRE(w, reports_amount(w, PROBLEM_COPIES_MISSING, films * FILE_BYTES, "of coded file data lacks columns"));
     REQUIRE(w, laws_check_removal_list(w, second) == films);
     laws_switch_off(w, second);
     laws_sleep(w, LAWS_NOTICE_MS);
     REQUIRE(w, laws_copies(w)->bytes_by_copies[0] == films * FILE_BYTES);
+    REQUIRE(w, reports_amount(w, PROBLEM_DATA_UNREACHABLE, films * FILE_BYTES, "of file data has too few reachable"));
+    REQUIRE(w, reports_amount(w, PROBLEM_COPIES_MISSING, documents, "of file data has fewer than 3 copies"));
     for (unsigned i = 0; i < 2; i++) {
         const struct change_intent removal = {CHANGE_REMOVE, .leaves = laws_id(i ? second : first), .force = true};
         REQUIRE(w, laws_run_command(w, removal) == 0);
@@ -356,8 +368,14 @@ static void claims_cover_films_that_are_written_later(uint64_t seed)
     REQUIRE(w, !laws_reports(w, PROBLEM_ZONE_AT_RISK, 0, "") && health_survives(&w->facts) == 2);
     code_volumes(w, 0);
     laws_sleep(w, 2000);
-    REQUIRE(w, laws_reports(w, PROBLEM_ZONE_AT_RISK, 0, ""));
+    REQUIRE(w, laws_reports(w, PROBLEM_ZONE_AT_RISK, 0, "copies or columns are placed there"));
     REQUIRE(w, health_survives(&w->facts) == 1 && laws_copies(w)->survives == 1);
+
+    /* The copies already suffice. */
+    REQUIRE(w, laws_reports(w, PROBLEM_ZONE_AT_RISK, 0, "`quorumfs parity on --volumes`"));
+    set_parity(w, (struct kv_parity){.on = true, .volume_parities = kv_volume_parities(5, 3)});
+    laws_sleep(w, 2000);
+    REQUIRE(w, !laws_reports(w, PROBLEM_ZONE_AT_RISK, 0, "") && health_survives(&w->facts) == 2);
     laws_free(w);
 }
 
