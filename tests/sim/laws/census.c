@@ -14,6 +14,8 @@
 
 #define UNREAD 2u /* no result of location_of() */
 
+#define EXTENTS_MAX (4 * LAWS_FILES_MAX) /* Clones share their records. */
+
 /* ---- the extents of the present files ---- */
 
 struct extent {
@@ -29,17 +31,17 @@ static int compare_extents(const void *left, const void *right)
     return a->index != b->index ? (a->index > b->index) - (a->index < b->index) : (int)a->off - (int)b->off;
 }
 
-static size_t list_extents(const struct laws_model *model, struct extent out[LAWS_FILES_MAX])
+static size_t list_extents(const struct laws_model *model, struct extent out[EXTENTS_MAX])
 {
     struct omap_iter it;
     size_t count = 0;
-    for (omap_seek(&it, model->names, slice_of("", 1)); it.valid; omap_next(&it)) {
+    for (omap_seek(&it, model->names[0], slice_of("", 1)); it.valid; omap_next(&it)) {
         uint64_t ino = load_u64(omap_iter_key(&it).p);
         const unsigned number = laws_model_number(omap_iter_value(&it));
         struct buf pieces = laws_model_extents(model, ino);
         for (size_t i = 0; i < pieces.n / sizeof(struct fs_piece); i++) {
             const struct fs_piece *p = (const struct fs_piece *)pieces.p + i;
-            check(count < LAWS_FILES_MAX);
+            check(count < EXTENTS_MAX);
             if (p->kind == FS_PIECE_LOG)
                 out[count++] = (struct extent){{p->loc.index, p->loc.off, fs_piece_stored(p).bytes}, ino, *p, number};
         }
@@ -75,10 +77,11 @@ static void trim_record(struct laws *w, struct laws_file *f, const struct extent
     *f = w->files[--w->nfiles];
 }
 
-/* The data of a new entry begins as one record. */
+/* The data of a new entry begins as one record. Data that returns from a snapshot gets none, so only the searches below
+ * and the reads judge it. */
 void laws_follow_files(struct laws *w)
 {
-    static struct extent extents[LAWS_FILES_MAX];
+    static struct extent extents[EXTENTS_MAX];
     uint64_t known = w->model->index;
     laws_model_follow(w->model);
     if (!w->model->has_moved) return;
@@ -441,11 +444,12 @@ static bool search_extent(struct laws *w, struct search *s, struct node_range ra
     return s->matches(w, &s->found, s->copies);
 }
 
-static bool search_tree(struct laws *w, struct search *s, uint64_t tag)
+static bool search_tree(struct laws *w, struct search *s, uint32_t tree)
 {
+    const uint64_t tag = tree ? fs_snapshot_tag(tree) : 0;
     bool found = false;
     struct omap_iter it;
-    for (omap_seek(&it, w->model->names, slice_of("", 1)); it.valid && !found; omap_next(&it)) {
+    for (omap_seek(&it, w->model->names[tree], slice_of("", 1)); it.valid && !found; omap_next(&it)) {
         const unsigned number = laws_model_number(omap_iter_value(&it));
         if (s->only_documents && number & LAWS_FILM) continue;
         struct buf pieces = laws_model_extents(w->model, load_u64(omap_iter_key(&it).p) | tag);
@@ -460,12 +464,12 @@ static bool search_tree(struct laws *w, struct search *s, uint64_t tag)
     return found;
 }
 
-static bool search_trees(struct laws *w, struct search *s, bool with_present)
+static bool search_trees(struct laws *w, struct search *s)
 {
     s->seen = omap_new();
-    bool found = with_present && search_tree(w, s, 0);
-    for (struct fs_snapshot snapshot = {0}; !found && fs_snapshot_next(&w->model->store->fs, snapshot.id, &snapshot);)
-        found = search_tree(w, s, fs_snapshot_tag(snapshot.id));
+    bool found = search_tree(w, s, 0);
+    for (struct fs_snapshot snapshot = {0}; !found && laws_model_next_snapshot(w->model, &snapshot);)
+        found = search_tree(w, s, snapshot.id);
     omap_free(s->seen);
     return found;
 }
@@ -477,7 +481,7 @@ static bool has_fewer_copies(struct laws *w, struct laws_file *f, unsigned copie
 
 bool laws_snapshot_is_out_of_reach(struct laws *w)
 {
-    return search_trees(w, &(struct search){has_fewer_copies, .copies = 1}, false);
+    return search_trees(w, &(struct search){has_fewer_copies, .copies = 1});
 }
 
 /* Damage is a matter for the other checks, so a copy counts if all of it has a location. */
@@ -491,9 +495,14 @@ static bool has_fewer_whole_copies(struct laws *w, struct laws_file *f, unsigned
 bool laws_find_weak_document(struct laws *w, unsigned copies, struct laws_file *out)
 {
     struct search s = {has_fewer_whole_copies, copies, .only_documents = true};
-    const bool found = search_trees(w, &s, true);
+    const bool found = search_trees(w, &s);
     *out = s.found;
     return found;
+}
+
+bool laws_has_coded_data(struct laws *w)
+{
+    return search_trees(w, &(struct search){has_fewer_whole_copies, .copies = 1});
 }
 
 unsigned laws_excused_copies(struct laws *w, struct laws_file *f)

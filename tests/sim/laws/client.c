@@ -23,17 +23,19 @@ struct laws_text laws_name_of(unsigned number)
 
 static struct clock *client_clock(const struct laws *w) { return sim_clock(w->cluster->world, SIM_CLIENT_PROC); }
 
-void laws_connect(struct laws *w)
+struct kv_client *laws_new_client(struct laws *w, uint32_t ttl_ms)
 {
     const char *addrs[SIM_SERVERS_MAX];
-    struct kv_client_config config = {.addrs = addrs, .name = "laws", .ttl_ms = 600000, .seed = prng_u64(&w->rng)};
+    struct kv_client_config config = {.addrs = addrs, .name = "laws", .ttl_ms = ttl_ms, .seed = prng_u64(&w->rng)};
     laws_each_machine(m, w)
     {
         if (m->member) addrs[config.naddrs++] = m->server->addr;
     }
     config.compress = sim_compress;
-    w->client = kv_client_new(sim_net_door(w->cluster->net, SIM_CLIENT_PROC), client_clock(w), &config);
+    return kv_client_new(sim_net_door(w->cluster->net, SIM_CLIENT_PROC), client_clock(w), &config);
 }
+
+void laws_connect(struct laws *w) { w->client = laws_new_client(w, 600000); }
 
 void laws_disconnect(struct laws *w)
 {
@@ -92,6 +94,7 @@ static struct outcome write_new_bytes(struct laws *w, struct kv_op op, uint32_t 
     laws_note_space(w);
     if (out.err == -ENOSPC && laws_model_has_applied(w->model, &op))
         laws_broken(w, LAW_CLAIMS, "a refused write has taken effect");
+    laws_events[LAWS_OUTLASTED_SHORTAGE] += out.err == -ENOSPC && w->model->volume_snapshots;
     if (!out.err) w->written += data.n;
     buf_free(&data);
     return out;
@@ -101,7 +104,9 @@ static bool draws_film(struct laws *w) { return w->film_percent && prng_chance(&
 
 static struct outcome create(struct laws *w, uint32_t bytes, bool is_film)
 {
-    const struct laws_text name = laws_name_of(w->next_number | (is_film ? LAWS_FILM : 0));
+    struct laws_text name = laws_name_of(w->next_number | (is_film ? LAWS_FILM : 0));
+    if (!is_film && w->uses_volumes && prng_chance(&w->rng, 60))
+        snprintf(name.text, sizeof name.text, LAWS_DOCUMENTS "/f%u", w->next_number);
     return write_new_bytes(w, (struct kv_op){.code = KV_PUT, .name = slice_str(name.text)}, bytes);
 }
 
@@ -159,7 +164,7 @@ int laws_clone(struct laws *w, uint64_t ino)
 
 int laws_delete(struct laws *w, struct laws_file *f)
 {
-    const struct laws_text name = laws_name_of(f->number);
+    const struct laws_text name = laws_model_path(w->model, 0, f->ino);
     return laws_call(w, (struct kv_op){.code = KV_DELETE, .name = slice_str(name.text)});
 }
 

@@ -159,10 +159,6 @@ struct laws_fault_kind {
     bool failing_disk;                                   /* It is drawn only with laws.failing_disks. */
 };
 
-struct laws_text {
-    char text[256];
-};
-
 /* A command, which runs in the background as if in another terminal. */
 struct laws_command {
     struct change *change; /* NULL once it has ended */
@@ -194,6 +190,9 @@ struct laws {
     uint64_t disturbed_at;         /* the time of the last fault or command */
     uint64_t fault_at;             /* when the last fault began */
     bool is_random, failing_disks;
+    bool uses_volumes;       /* See volumes.c. */
+    bool has_failed_job;     /* so some volume may be held or unfinished */
+    struct laws *standby;    /* or NULL */
     unsigned film_percent;   /* of new files; 0 while there is no parity volume */
     struct ranges documents; /* all data that documents have shown */
     bool has_coded;          /* Some file has been stored only as columns. */
@@ -232,7 +231,7 @@ static inline struct laws_copy *laws_copy_on(struct laws_file *f, const struct l
 
 /* Starts a cluster. `layout` has the number of stores of each member, or w for a witness. NULL draws one. */
 struct laws *laws_new(uint64_t seed, const char *layout);
-/* Draws a layout with enough storage members for parity, and creates the parity volume. */
+/* Draws a layout with enough storage members for parity, and creates a volume of each kind. */
 struct laws *laws_new_mixed(uint64_t seed);
 void laws_free(struct laws *w);
 void laws_provision(struct laws *w, struct laws_machine *m, bool witness); /* draws its disks and starts it */
@@ -247,14 +246,16 @@ bool laws_store_retires(const struct laws_machine *m, unsigned store);
 bool laws_store_stays(const struct laws_machine *m, unsigned store);
 unsigned laws_working_stores(const struct laws_machine *m); /* those that stay */
 int laws_status_of(void *laws, const char *addr, struct buf *text);
-/* These two let time pass, while the checks, the faults and the operator continue. */
+/* These three let time pass, while the checks, the faults and the operator continue. */
 void laws_sleep(struct laws *w, uint64_t ms);
 void laws_await(struct laws *w, bool *done);
+void laws_await_until(struct laws *w, const bool *done, uint64_t end);
 void laws_survey(struct laws *w);                                 /* updates `facts` and `view` */
 const struct kv_copies_status *laws_copies(const struct laws *w); /* NULL without a quorum */
 
 /* ---- client.c: a call returns 0 or a negative error, which is -ETIMEDOUT after 15 seconds ---- */
 
+struct kv_client *laws_new_client(struct laws *w, uint32_t ttl_ms); /* in the process of the first one */
 void laws_connect(struct laws *w);
 void laws_disconnect(struct laws *w);
 int laws_call(struct laws *w, struct kv_op op);
@@ -270,11 +271,44 @@ int laws_take_snapshot(struct laws *w);
 struct laws_text laws_name_of(unsigned number);
 struct slice laws_contents(const struct laws *w, struct node_range range);
 
+/* ---- volumes.c ---- */
+
+enum laws_event {
+    LAWS_FILMS_CLONED,
+    LAWS_DOCUMENTS_CLONED,
+    LAWS_CLONE_RESUMED,
+    LAWS_SNAPSHOT_MOVED, /* with its renamed volume */
+    LAWS_FILE_RENAMED,
+    LAWS_ROLLED_BACK_AT_LIMIT,
+    LAWS_FILE_UNDELETED,
+    LAWS_VOLUME_UNDELETED,
+    LAWS_UNDELETE_REFUSED, /* between the two kinds */
+    LAWS_STANDBY_COPIED,   /* although the newest snapshot was a volume's */
+    LAWS_STANDBY_CODED,
+    LAWS_SOUND_EVENTS, /* The others need faults. */
+    LAWS_OUTLASTED_RECOVERY = LAWS_SOUND_EVENTS,
+    LAWS_OUTLASTED_SHORTAGE, /* A write was refused for lack of space while a volume had snapshots. */
+    LAWS_EVENTS
+};
+extern unsigned laws_events[LAWS_EVENTS]; /* in all runs */
+extern const char *const laws_event_names[LAWS_EVENTS];
+
+void laws_begin_volumes(struct laws *w); /* It creates the volume of documents. */
+void laws_use_volumes(struct laws *w);   /* draws one action */
+void laws_finish_volumes(struct laws *w);
+
+/* ---- standby.c ---- */
+
+void laws_add_standby(struct laws *w);
+void laws_feed_standby(struct laws *w);  /* for a while */
+void laws_check_standby(struct laws *w); /* once the faults have ended */
+
 /* ---- reads.c ---- */
 
 /* Appends the entries of all files of the present tree or a snapshot, for kv_dirent_next(), with their full names. */
 int laws_list_tree(struct laws *w, uint32_t tree, struct buf *out);
 int laws_read(struct laws *w, const struct laws_file *f);
+void laws_read_tree(struct laws *w, uint32_t tree, struct omap *seen); /* `seen` starts as an empty map. */
 void laws_read_everything(struct laws *w); /* all files and snapshots, once the faults have ended */
 
 /* ---- census.c ---- */
@@ -298,10 +332,11 @@ unsigned laws_equivalent(const laws_shares shares[SIM_SERVERS_MAX]);
 unsigned laws_copies_without(struct laws *w, struct laws_file *f, const struct laws_machine *omitted); /* intact ones */
 unsigned laws_intact_copies(struct laws *w, struct laws_file *f);  /* on members that serve */
 unsigned laws_excused_copies(struct laws *w, struct laws_file *f); /* and those whose loss may be unnoticed */
-/* Returns whether a snapshot has data that no fault has destroyed, but that the members which serve do not have. */
+/* Returns whether some tree has data that no fault has destroyed, but that the members which serve do not have. */
 bool laws_snapshot_is_out_of_reach(struct laws *w);
 /* Finds data of a document, in the present tree or a snapshot, that is whole on fewer of the members that serve. */
 bool laws_find_weak_document(struct laws *w, unsigned copies, struct laws_file *out);
+bool laws_has_coded_data(struct laws *w); /* which is whole on no member; they all have to serve */
 
 /* ---- faults.c ---- */
 

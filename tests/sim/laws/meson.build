@@ -11,6 +11,7 @@ sim_laws_sources = files(
   'finish.c',
   'full_member.c',
   'holder_stories.c',
+  'jobs.c',
   'limit_stories.c',
   'log_stories.c',
   'model.c',
@@ -29,18 +30,21 @@ sim_laws_sources = files(
   'restart_stories.c',
   'shortages.c',
   'space_stories.c',
+  'standby.c',
   'stories.c',
   'story.c',
   'survivors.c',
   'test_sim_laws.c',
   'trials.c',
   'volume_stories.c',
+  'volumes.c',
   'world.c',
   'zone_stories.c',
 )
 # Unlike other tests, these take much longer to run than to compile.
 sim_laws = executable('test_sim_laws', sim_laws_sources, c_args: '-O2',
-  dependencies: [sim_cluster_dep, change_dep, recover_dep, cmocka])
+  dependencies: [sim_cluster_dep, backup_dep, change_dep, recover_dep, standby_dep, cmocka],
+  link_args: '-Wl,--wrap=io_loop_run,--wrap=io_loop_stop,--wrap=io_clock')
 test('sim-laws', sim_laws, args: 'test_laws*', suite: ['optimized', 'slow'], timeout: 900)
 test('sim-laws-stories', sim_laws, args: 'test_stories', suite: ['optimized', 'slow'], timeout: 900)
 test('sim-links', executable('test_sim_links', 'test_sim_links.c', dependencies: [sim_cluster_dep, monitor_dep, cmocka]),

@@ -6,7 +6,7 @@
 #include "kv/proto/wire.h"
 
 /* A change that has timed out may take effect during the read, which is then repeated. */
-static int read_part(struct laws *w, uint32_t tree, struct slice name, struct kv_op read)
+static int read_part(struct laws *w, uint32_t tree, struct kv_op read)
 {
     struct buf data = {0};
     struct slice all = {0};
@@ -18,19 +18,19 @@ static int read_part(struct laws *w, uint32_t tree, struct slice name, struct kv
         buf_clear(&data);
         err = laws_ask(w, read, &data);
     } while (digest != omap_digest(w->model->trees[tree]));
-    bool exists = omap_get(w->model->trees[tree], name, &all);
+    const struct laws_text path = laws_model_path(w->model, tree, fs_untagged(read.ino));
+    bool exists = omap_get(w->model->trees[tree], slice_str(path.text), &all);
     size_t off = min_u64(read.off, all.n);
     if (err ? exists && err == -ENOENT
             : !exists || !slice_eq(buf_slice(&data), slice_sub(all, off, min_u64(read.len, all.n - off))))
-        laws_broken(w, LAW_DAMAGE, "%.*s in tree %u differs from the model", (int)name.n, name.p, tree);
+        laws_broken(w, LAW_DAMAGE, "%s in tree %u differs from the model", path.text, tree);
     buf_free(&data);
     return err;
 }
 
 int laws_read(struct laws *w, const struct laws_file *f)
 {
-    const struct laws_text name = laws_name_of(f->number);
-    return read_part(w, 0, slice_str(name.text), (struct kv_op){.ino = f->ino, .off = f->off, .len = f->len});
+    return read_part(w, 0, (struct kv_op){.ino = f->ino, .off = f->off, .len = f->len});
 }
 
 /* An extent is skipped if another tree has shown the expected bytes at the same location. */
@@ -50,7 +50,7 @@ static void read_file(struct laws *w, uint32_t tree, struct slice name, const st
             slice_eq(laws_contents(w, range), slice_sub(all, p->file_off, p->len)))
             continue;
         omap_put(seen, key, (struct slice){0});
-        int err = read_part(w, tree, name, (struct kv_op){.ino = ino, .off = p->file_off, .len = p->len});
+        int err = read_part(w, tree, (struct kv_op){.ino = ino, .off = p->file_off, .len = p->len});
         if (err && !sim_is_lost(w->cluster, range))
             laws_broken(w, LAW_NO_HARM, "no fault has destroyed %.*s in tree %u (entry %" PRIu64 "), but: %s",
                         (int)name.n, name.p, tree, range.index, err_text(err));
@@ -63,12 +63,12 @@ static int list_directory(struct laws *w, uint64_t ino, const char *prefix, stru
     struct buf list = {0}, path = {0};
     struct slice name;
     struct fs_attr attr;
-    uint64_t volume = 0;
-    const int err = laws_ask(w, (struct kv_op){.code = KV_READDIR, .ino = ino, .len = KV_DATA_MAX}, &list);
-    for (struct reader in = reader_of(buf_slice(&list)); kv_dirent_next(&in, &name, &attr); buf_clear(&path)) {
+    int err = laws_ask(w, (struct kv_op){.code = KV_READDIR, .ino = ino, .len = KV_DATA_MAX}, &list);
+    for (struct reader in = reader_of(buf_slice(&list)); !err && kv_dirent_next(&in, &name, &attr); buf_clear(&path)) {
         buf_printf(&path, "%s%.*s", prefix, (int)name.n, name.p);
         if (S_ISDIR(attr.mode)) {
-            volume = attr.ino | fs_tag_of(ino);
+            buf_append(&path, "/", sizeof "/");
+            err = list_directory(w, attr.ino | fs_tag_of(ino), (const char *)path.p, out);
             continue;
         }
         put_slice16(out, buf_slice(&path));
@@ -76,15 +76,23 @@ static int list_directory(struct laws *w, uint64_t ino, const char *prefix, stru
     }
     buf_free(&list);
     buf_free(&path);
-    return err || !volume ? err : list_directory(w, volume, LAWS_VOLUME "/", out);
+    return err;
 }
 
 int laws_list_tree(struct laws *w, uint32_t tree, struct buf *out)
 {
-    return list_directory(w, FS_ROOT_INO | (tree ? fs_snapshot_tag(tree) : 0), "", out);
+    const uint64_t tag = tree ? fs_snapshot_tag(tree) : 0, volume = w->model->volume_of[tree];
+    struct buf none = {0};
+    struct laws_text prefix;
+    if (!volume) return list_directory(w, FS_ROOT_INO | tag, "", out);
+    if (list_directory(w, FS_ROOT_INO | tag, "", &none) != -EXDEV)
+        laws_broken(w, LAW_CLAIMS, "snapshot %u is a volume's, but can be listed as a whole", tree);
+    buf_free(&none);
+    snprintf(prefix.text, sizeof prefix.text, "%.100s/", laws_model_volume(w->model, volume).text);
+    return list_directory(w, volume | tag, prefix.text, out);
 }
 
-static void read_tree(struct laws *w, uint32_t tree, struct omap *seen)
+void laws_read_tree(struct laws *w, uint32_t tree, struct omap *seen)
 {
     struct buf list = {0};
     struct slice name;
@@ -107,10 +115,10 @@ void laws_read_everything(struct laws *w)
     laws_begin_trial(w);
     int err = laws_set_schedule(w, (struct kv_schedule){.every_s = 86400, .keep = {[KV_SNAPSHOT_EVERY] = 100}});
     if (err) laws_broken(w, LAW_REPAIR, "all faults have ended, but a change fails: %s", err_text(err));
-    read_tree(w, 0, seen);
-    while (fs_snapshot_next(&w->model->store->fs, snapshot.id, &snapshot)) {
-        manual += omap_get(w->model->manual, snapshot.name, &(struct slice){0});
-        read_tree(w, snapshot.id, seen);
+    laws_read_tree(w, 0, seen);
+    while (laws_model_next_snapshot(w->model, &snapshot)) {
+        manual += !snapshot.volume && omap_get(w->model->manual, snapshot.name, &(struct slice){0});
+        laws_read_tree(w, snapshot.id, seen);
     }
     if (manual != omap_count(w->model->manual)) laws_broken(w, LAW_NO_HARM, "a manual snapshot has vanished");
     omap_free(seen);

@@ -28,6 +28,7 @@ static void follow_fork(struct laws *w, const struct recovery *r)
     laws_model_free(w->model);
     w->model = laws_model_new(w->cluster);
     laws_follow_files(w);
+    laws_events[LAWS_OUTLASTED_RECOVERY] += w->model->volume_snapshots > 0;
     w->members_index = r->chosen->last;
     w->committed.index = 0;
     laws_each_machine(m, w)

@@ -122,7 +122,7 @@ static bool can_read_snapshot(struct laws *w, uint32_t id, uint64_t patience_ns)
 /* A schedule may create or delete its snapshots between the list and the reads. */
 static void compare_snapshots(struct laws *w, const struct omap *listed, const char *command, uint64_t patience_ns)
 {
-    for (struct fs_snapshot s = {0}; fs_snapshot_next(&w->model->store->fs, s.id, &s);)
+    for (struct fs_snapshot s = {0}; laws_model_next_snapshot(w->model, &s);)
         if (s.kind == KV_SNAPSHOT_MANUAL)
             judge(w, listed, command, slice_str(name_of_snapshot(s.id).text), can_read_snapshot(w, s.id, patience_ns));
 }

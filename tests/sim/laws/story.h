@@ -34,6 +34,7 @@ extern const struct story parity_stories[];
 extern const struct story regain_stories[];
 extern const struct story report_stories[];
 extern const struct story volume_stories[];
+extern const struct story clone_stories[];
 
 static inline struct laws_machine *story_machine(struct laws *w, unsigned id) { return &w->machines[id - 1]; }
 

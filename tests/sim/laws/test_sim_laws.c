@@ -32,7 +32,8 @@
  *    Stories go beyond what was promised, with more data than one member holds (report_stories.c).
  *
  * With a parity volume, each kind of data has its own target: P + 1 equivalent copies for coded films, and whole copies
- * for documents, also in snapshots. Law 7 then applies to the documents. See also volume_stories.c. */
+ * for documents, also in snapshots. Law 7 then applies to the documents. See also volume_stories.c.
+ * These runs also have snapshots of volumes, clones, rollbacks and undelete (volumes.c), and a standby (standby.c). */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -110,6 +111,7 @@ static void take_step(struct laws *w)
     unsigned nfiles = w->nfiles;
     steps[prng_below(&w->rng, sizeof steps / sizeof *steps)](w);
     if (laws_copies(w) && prng_chance(&w->rng, 30)) change_files(w);
+    if (w->uses_volumes && laws_copies(w)) laws_use_volumes(w);
     if (w->nfiles != nfiles && (!w->recovered_all || w->nfiles < nfiles)) laws_try_full_member(w);
     if (prng_chance(&w->rng, 20)) laws_scrub(w);
     if (prng_chance(&w->rng, 3)) restart_all(w);
@@ -147,6 +149,7 @@ static void run_with(struct laws *w, bool failing_disks)
     laws_try_command(w);
     laws_try_claim(w);
     if (seed % SHORTAGE_EVERY == 1) laws_try_shortage(w, prng_below(&w->rng, LAWS_SHORTAGES), prng_chance(&w->rng, 50));
+    if (w->uses_volumes) laws_finish_volumes(w);
     laws_read_everything(w);
     if (sim_has_lost_data(w->cluster)) laws_check_scrub_list(w);
     laws_check_healed(w);
@@ -193,7 +196,10 @@ static void test_laws_with_parity_volumes(void **state)
 {
     sim_seeds(1, VOLUME_SEEDS, run_with_volumes);
     print_message("%u runs have kept a document whole in a band with columns\n", mixed_runs);
-    if (sim_seed_count(VOLUME_SEEDS) >= VOLUME_SEEDS) assert_true(mixed_runs >= sim_seed_count(VOLUME_SEEDS) / 2);
+    for (unsigned i = 0; i < LAWS_EVENTS; i++) print_message("%u %s\n", laws_events[i], laws_event_names[i]);
+    if (sim_seed_count(VOLUME_SEEDS) < VOLUME_SEEDS) return;
+    assert_true(mixed_runs >= sim_seed_count(VOLUME_SEEDS) / 2);
+    for (unsigned i = 0; i < LAWS_EVENTS; i++) assert_true(laws_events[i] > 0);
 }
 
 static void tell_with_seeds(const struct story *stories, unsigned seeds)
@@ -228,6 +234,7 @@ static void test_stories(void **state)
     tell_with_seeds(regain_stories, PARITY_STORY_SEEDS);
     tell_with_seeds(report_stories, PARITY_STORY_SEEDS);
     tell_with_seeds(volume_stories, VOLUME_STORY_SEEDS);
+    tell_with_seeds(clone_stories, VOLUME_STORY_SEEDS);
 }
 
 static void test_laws(void **state)

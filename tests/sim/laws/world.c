@@ -157,11 +157,13 @@ struct laws *laws_new_mixed(uint64_t seed)
     struct laws *w = create(seed, NULL, true);
     laws_sleep(w, 3000);
     check(laws_create_volume(w, (unsigned)prng_between(&w->rng, 50, 90)) == 0);
+    laws_begin_volumes(w);
     return w;
 }
 
 void laws_free(struct laws *w)
 {
+    if (w->standby) laws_free(w->standby);
     w->in_trial = true;
     laws_kill_command(w);
     laws_disconnect(w);
@@ -303,18 +305,18 @@ static void tick(struct laws *w)
     if (!w->in_trial || w->command.is_awaited) laws_continue_command(w);
 }
 
-static bool is_set(void *flag) { return *(bool *)flag; }
+static bool is_set(void *flag) { return **(const bool **)flag; }
 
-static void run_until(struct laws *w, bool *done, uint64_t end)
+void laws_await_until(struct laws *w, const bool *done, uint64_t end)
 {
     while (!*done && laws_now(w) < end) {
         if (laws_now(w) >= w->next_tick_at) tick(w);
         uint64_t until = min_u64(end, w->next_tick_at) * NS_PER_MS;
-        if (!sim_run_while_not(w->cluster->world, is_set, done, until)) sim_run_until(w->cluster->world, until);
+        if (!sim_run_while_not(w->cluster->world, is_set, &done, until)) sim_run_until(w->cluster->world, until);
         note_committed_members(w);
     }
 }
 
-void laws_sleep(struct laws *w, uint64_t ms) { run_until(w, &(bool){false}, laws_now(w) + ms); }
+void laws_sleep(struct laws *w, uint64_t ms) { laws_await_until(w, &(bool){false}, laws_now(w) + ms); }
 
-void laws_await(struct laws *w, bool *done) { run_until(w, done, UINT64_MAX); }
+void laws_await(struct laws *w, bool *done) { laws_await_until(w, done, UINT64_MAX); }
