@@ -341,6 +341,17 @@ static void return_to_a_drain(uint64_t seed)
     remove_third_member(w, 2);
 }
 
+static bool third_has_asked(struct laws *w)
+{
+    laws_each_file(f, w)
+    {
+        const struct band b = laws_band_of(w, f);
+        if (data__receipts_of(story_machine(w, 3)->server->node->data, &b).has_asked) return true;
+    }
+    return false;
+}
+
+/* The member may drop the copy of a band that moves meanwhile, because the holders read that one unasked. */
 static void return_waits_for_a_repair(uint64_t seed)
 {
     struct laws *w = begin_absence(seed, "00000");
@@ -360,7 +371,7 @@ static void return_waits_for_a_repair(uint64_t seed)
     sim_heal(w->cluster->net);
     sim_limit_machine(w->cluster->net, rebuilt->at, 160 * KIB, 160 * KIB);
     laws_sleep(w, 5000);
-    REQUIRE(w, node_own_report(rebuilt->node)->missing_bytes && !third_has_dropped(w));
+    REQUIRE(w, node_own_report(rebuilt->node)->missing_bytes && !third_has_asked(w));
     sim_heal(w->cluster->net);
     end_absence(w);
 }
