@@ -115,8 +115,9 @@ struct raft {
     uint32_t npeers, self;               /* peers[self] is this node: match = persisted */
     struct raft_members members, before; /* in effect; the one before it, committed */
     uint64_t now;
-    uint64_t due; /* the deadline of the step before */
-    uint64_t patient_until, excused; /* raft__stood_still() */
+    uint64_t due;           /* the deadline of the step before */
+    uint64_t patient_until; /* the leader's deadline for a majority, as extended by its own halts */
+    uint64_t excused;       /* the `heard_at` for which a follower has already waited longer after a halt */
     bool started;
     uint64_t void_from; /* recovered entries from here on are void; 0: none */
     uint64_t known;     /* recovered entries up to it are committed */
@@ -185,8 +186,8 @@ struct raft {
 struct raft_msg *raft__emit(struct raft *r, enum raft_msg_type type, uint64_t to);
 void raft__drop(struct raft *r, const struct raft_msg *m, const char *why);
 struct raft_peer *raft__peer(struct raft *r, uint64_t id); /* NULL: no member */
-/* True for a moment in which nobody is missed yet, once in each silence: `heard` is when it began. */
-bool raft__stood_still(struct raft *r, uint64_t heard);
+/* Returns how long this process stood still before the present step, or 0. */
+uint64_t raft__stood_still(const struct raft *r);
 static inline bool raft__votes(const struct raft_peer *p) { return p->votes[0] || p->votes[1]; }
 /* The only member, and a voter. */
 static inline bool raft__alone(const struct raft *r) { return r->npeers == 1 && raft__votes(&r->peers[r->self]); }

@@ -261,7 +261,10 @@ void raft__election_tick(struct raft *r)
 {
     const struct raft_peer *leader = raft__peer(r, r->leader);
     if (r->role == RAFT_LEADER) return;
-    if (leader && !leader->down && raft__stood_still(r, r->heard_at)) r->election_at = max_u64(r->election_at, r->patient_until);
+    if (leader && !leader->down && raft__stood_still(r) && r->excused != r->heard_at) {
+        r->excused = r->heard_at;
+        r->election_at = max_u64(r->election_at, r->now + r->config.heartbeat_ns);
+    }
     if (asking(r) && r->now >= r->resend_at) ask_all(r);
     if (r->now < r->election_at) return;
     if (!raft__may_vote(r) || r->installing || !raft__may_lead(r) || raft__disk_late(r)) {

@@ -162,7 +162,7 @@ static uint64_t heard_at(const struct raft *r, const struct raft_peer *p)
 static uint64_t quorum_deadline(const struct raft *r)
 {
     uint64_t at = raft__quorum(r, heard_at);
-    return at == UINT64_MAX ? at : at + r->config.election_ns;
+    return at == UINT64_MAX ? at : max_u64(at + r->config.election_ns, r->patient_until);
 }
 
 /* For STUCK_TIMEOUTS nothing has been committed, though there is something, and others have heard no leader. Not for a moment only:
@@ -179,9 +179,18 @@ static bool stuck(struct raft *r)
     return r->now >= r->stuck_at + ((STUCK_TIMEOUTS * r->config.election_ns) << min_u64(r->resigned, STUCK_DOUBLINGS));
 }
 
+/* A leader neither asks nor listens while it stands still, so that time does not count against the others. */
+static void discount_halt(struct raft *r)
+{
+    const uint64_t halt = raft__stood_still(r), deadline = quorum_deadline(r);
+    if (!halt || deadline == UINT64_MAX) return;
+    r->patient_until = min_u64(deadline + halt, r->now + r->config.election_ns);
+    r->stuck_at = min_u64(r->stuck_at + halt, r->now);
+}
+
 void raft__check_quorum(struct raft *r)
 {
-    if (raft__stood_still(r, raft__quorum(r, heard_at))) return;
+    discount_halt(r);
     if (r->now >= quorum_deadline(r)) {
         trace_info(r->config.trace, "raft %" PRIu64 ": cannot reach a majority; stepping down", r->config.id);
         raft__become_follower(r, r->hard.term, 0);
@@ -315,7 +324,7 @@ void raft__pump(struct raft *r)
 
 uint64_t raft__leader_deadline(const struct raft *r)
 {
-    uint64_t at = max_u64(quorum_deadline(r), r->patient_until);
+    uint64_t at = quorum_deadline(r);
     bool told = true;
     if (r->pump_more) return r->now;
     if (r->transferee) at = min_u64(at, r->transfer_at);

@@ -71,14 +71,7 @@ static void start(struct raft *r)
 
 /* A step that comes much later than it was due tells that this process stood still, or had no processor: messages may be here
  * that it has not read yet. */
-bool raft__stood_still(struct raft *r, uint64_t heard)
-{
-    if (r->now >= r->due + r->config.heartbeat_ns / 4 && heard != r->excused) {
-        r->excused = heard;
-        r->patient_until = r->now + r->config.heartbeat_ns;
-    }
-    return r->now < r->patient_until;
-}
+uint64_t raft__stood_still(const struct raft *r) { return r->now >= r->due + r->config.heartbeat_ns / 4 ? r->now - r->due : 0; }
 
 /* ---- messages -------------------------------------------------------------------------------------------- */
 

@@ -674,6 +674,21 @@ static void test_rejoining_disturbs_nobody(void **state)
     trio_free(&t);
 }
 
+/* The leader is so busy that each step comes a second late, and it reads no answer in between. */
+static void test_leader_counts_only_the_time_in_which_it_runs(void **state)
+{
+    struct rig *g = rig_new(3, 0, NULL, 0, 0);
+    (void)state;
+    rig_start(g);
+    rig_elect(g, 3);
+    for (uint64_t waited = 0; waited < g->config.election_ns; waited += g->config.heartbeat_ns) {
+        assert_int_equal(RIG_ROLE(g), RAFT_LEADER);
+        rig_tick(g, g->config.heartbeat_ns + NS_PER_S);
+    }
+    assert_int_equal(RIG_ROLE(g), RAFT_FOLLOWER);
+    rig_free(g);
+}
+
 /* Two of three have lost what was committed, and are in the same term again: their entries look like those that are here, and
  * are others. So this node takes no part in that, also when their log has outgrown its own. */
 static void test_leader_without_what_is_committed(void **state)
@@ -730,6 +745,7 @@ int main(void)
         cmocka_unit_test(test_message_counts),
         cmocka_unit_test(test_backtracking_by_terms),
         cmocka_unit_test(test_rejoining_disturbs_nobody),
+        cmocka_unit_test(test_leader_counts_only_the_time_in_which_it_runs),
         cmocka_unit_test(test_leader_without_what_is_committed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
