@@ -19,6 +19,15 @@ static bool is_announced(const struct io__conn *c)
     return n > 0 && memmem(head, (size_t)n, MEMBER_NAME, strlen(MEMBER_NAME));
 }
 
+/* Idle connections do not count, because they cost no time. */
+static bool is_crowded(const struct io__handshake_queue *q)
+{
+    unsigned waiting = 0;
+    for (const struct list *link = q->fresh.next; link != &q->fresh; link = link->next)
+        if (++waiting == IO_HANDSHAKE_CROWD) return true;
+    return false;
+}
+
 bool io__handshake_run(struct io__net *n)
 {
     struct io__handshake_queue *q = n->tls.handshakes;
@@ -27,7 +36,7 @@ bool io__handshake_run(struct io__net *n)
     if (!next) return false;
     struct io__conn *c = SSL_get_app_data(container_of(next, struct io__tls_conn, ready)->ssl);
     check(c->state == IO_CONN_HANDSHAKE);
-    c->base.crowded = q->n > IO_HANDSHAKE_CROWD;
+    c->base.crowded = is_crowded(q);
     q->step(c);
     return true;
 }

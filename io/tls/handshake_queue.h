@@ -8,7 +8,7 @@
 
 #include "io/io_priv.h"
 
-#define IO_HANDSHAKE_CROWD 32u /* With more than this in progress, a node is `crowded` (struct conn). */
+#define IO_HANDSHAKE_CROWD 16u /* A connection is `crowded` (struct conn) if this many others wait for their turn. */
 
 struct io__handshake_queue {
     struct list all; /* oldest first */

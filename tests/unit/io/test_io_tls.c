@@ -273,18 +273,27 @@ static void a_crowd_takes_turns_behind_the_members(void **state)
     uv_close((uv_handle_t *)&check, NULL);
     for (unsigned i = 1; i < CROWD - 1; i++) assert_true(crowd.answered_in[0] <= crowd.answered_in[i]);
     assert_int_equal(crowd.answered_in[CROWD - 1], 0);
-    assert_false(server.conn->crowded);
     for (unsigned i = 0; i < CROWD; i++) close(crowd.fds[i]);
 }
 
 static void a_connection_knows_that_it_came_in_a_crowd(void **state)
 {
-    int idle[IO_HANDSHAKE_CROWD];
+    int others[CROWD];
     listen_as(ROLE_NODE, HOUR_S);
-    for (unsigned i = 0; i < IO_HANDSHAKE_CROWD; i++) idle[i] = connect_raw();
+    for (unsigned i = 0; i < CROWD; i++) others[i] = send_first_message(NULL);
     assert_true(connect_client());
     assert_true(server.conn->crowded);
-    for (unsigned i = 0; i < IO_HANDSHAKE_CROWD; i++) close(idle[i]);
+    for (unsigned i = 0; i < CROWD; i++) close(others[i]);
+}
+
+static void idle_connections_are_no_crowd(void **state)
+{
+    int idle[CROWD];
+    listen_as(ROLE_NODE, HOUR_S);
+    for (unsigned i = 0; i < CROWD; i++) idle[i] = connect_raw();
+    assert_true(connect_client());
+    assert_false(server.conn->crowded);
+    for (unsigned i = 0; i < CROWD; i++) close(idle[i]);
 }
 
 /* The peer either resets the connection or closes it in order, in both cases without a reply to the first message. */
@@ -611,6 +620,7 @@ int main(void)
         TEST(idle_connections_make_room_for_clients),
         TEST(a_crowd_takes_turns_behind_the_members),
         TEST(a_connection_knows_that_it_came_in_a_crowd),
+        TEST(idle_connections_are_no_crowd),
         TEST(a_peer_that_dies_in_the_handshake_is_not_blamed_for_tls),
         TEST(a_server_must_be_a_node),
         TEST(expiry_closes_the_connection),
