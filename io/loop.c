@@ -44,6 +44,7 @@ static void on_turn(uv_prepare_t *h)
 {
     struct io_loop *l = container_of(h, struct io_loop, turn);
     if (!l->since) l->since = clock_now(&l->clock.base);
+    io__net_read_queued(&l->net);
     uint64_t begun = clock_now(&l->clock.base);
     for (int i = 0; i < ROUNDS_MAX && clock_now(&l->clock.base) - begun < ROUNDS_NS; i++) {
         bool did = io__disk_drain(l);

@@ -6,7 +6,8 @@
  *
  * In: bytes are read into a buffer that all connections share and whole frames are delivered from there; only an
  * incomplete frame is kept, in `in`, which grows to that frame's size and goes away with it. Frames that arrive while
- * the user has paused stay in `in`, too.
+ * the user has paused stay in `in`, too. Clients, the accepted connections that are patient, are read for CLIENTS_NS at
+ * a time. The rest queue for later turns, so that the frames of members are not delayed by all of them.
  *
  * Failure: bytes that are no frame close the connection with QE_FRAME. A peer that closes is -ECONNRESET. When writing
  * fails, what the peer had sent before is still read and delivered. conn_close() writes what was gathered as far as the
@@ -32,6 +33,7 @@
 #define SCRATCH    (64u * KIB)
 #define READS_MAX  16 /* per turn and connection, so that one peer cannot starve the others */
 #define SLICES_MAX 30
+#define CLIENTS_NS (20 * NS_PER_MS)
 
 static struct io__conn *of(struct conn *c) { return container_of(c, struct io__conn, base); }
 static size_t queued(const struct io__conn *c) { return c->out.n - c->out_at; }
@@ -55,6 +57,7 @@ struct io__conn *io__conn_new(struct io__net *n)
     c->fd = -1;
     list_init(&c->dirty);
     list_init(&c->later);
+    list_init(&c->unread);
     list_init(&c->granting);
     list_push_back(&n->loop->owned, &c->owned.link);
     return c;
@@ -105,6 +108,7 @@ void io__conn_fail(struct io__conn *c, int err)
     c->err = err;
     list_remove(&c->dirty);
     list_remove(&c->later);
+    list_remove(&c->unread);
     io__grant_end(c);
     clock_disarm(&c->net->loop->clock.base, &c->retry);
     if (unpolling) return;
@@ -469,15 +473,38 @@ static bool read_some(struct io__conn *c)
     return listening(c) && got == lack + SCRATCH;
 }
 
+static int read_turn(struct io__conn *c)
+{
+    int reads = 0;
+    while (reads < READS_MAX && !c->paused && read_some(c)) reads++;
+    return reads;
+}
+
+static bool time_is_up(struct io_loop *l, uint64_t begun) { return begun && clock_now(&l->clock.base) - begun >= CLIENTS_NS; }
+
+/* Returns whether the connection has to wait for io__net_read_queued(). */
+static bool queue_client(struct io__conn *c)
+{
+    struct io__net *n = c->net;
+    if (c->addr || !c->patient || (list_empty(&n->unread) && !time_is_up(n->loop, n->loop->since))) return false;
+    if (list_empty(&c->unread)) list_push_back(&n->unread, &c->unread);
+    return true;
+}
+
+void io__net_read_queued(struct io__net *n)
+{
+    if (list_empty(&n->unread)) return;
+    const uint64_t begun = clock_now(&n->loop->clock.base);
+    for (struct list *i; !time_is_up(n->loop, begun) && (i = list_pop_front(&n->unread));)
+        read_turn(container_of(i, struct io__conn, unread));
+}
+
 static void on_event(uv_poll_t *p, int status, int events)
 {
     struct io__conn *c = container_of(p, struct io__conn, poll);
     if (status < 0) c->events = 0; /* libuv has stopped the handle */
     if (c->paused && (events & UV_READABLE)) io__conn_poll(c, c->events & ~UV_READABLE, on_event);
-    int reads = 0;
-    if (!c->paused && (status < 0 || (events & UV_READABLE))) {
-        while (reads < READS_MAX && read_some(c)) reads++;
-    }
+    const int reads = status < 0 || ((events & UV_READABLE) && !queue_client(c)) ? read_turn(c) : 0;
     if (status < 0 && reads == READS_MAX && listening(c)) {
         io__conn_poll(c, UV_READABLE, on_event); /* there is more before the error */
         return;

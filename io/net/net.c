@@ -289,9 +289,10 @@ void io__net_init(struct io__net *n, struct io_loop *l)
     n->loop = l;
     list_init(&n->dirty);
     list_init(&n->later);
+    list_init(&n->unread);
     list_init(&n->names);
     io__tls_init(&n->tls);
     io__grant_init(n);
 }
 
-bool io__net_idle(const struct io__net *n) { return list_empty(&n->dirty) && list_empty(&n->later); }
+bool io__net_idle(const struct io__net *n) { return list_empty(&n->dirty) && list_empty(&n->later) && list_empty(&n->unread); }

@@ -942,6 +942,37 @@ static void stop_on_warning(void *arg, enum trace_level level, const char *text)
     io_loop_stop(loop);
 }
 
+enum { BUSY_CLIENTS = 12 };
+static struct end member[2];
+static int clients_served, served_before_member;
+
+static void serve_slowly(struct end *e)
+{
+    if (clients_served++ == 0) assert_int_equal(send_one(&member[0], 1, "", 0), 0);
+    if (!member[1].frames) served_before_member = clients_served;
+    usleep(15000);
+}
+
+/* The member sends its frame when all clients have sent theirs. The last client closes while it waits. */
+static void test_member_does_not_wait_for_all_clients(void **state)
+{
+    struct end near[BUSY_CLIENTS] = {0}, far[BUSY_CLIENTS] = {0};
+    join(&member[0], &member[1], unix_addr());
+    for (int i = 0; i < BUSY_CLIENTS; i++) {
+        join(&far[i], &near[i], unix_addr());
+        conn_patient(near[i].c);
+        near[i].hook = serve_slowly;
+    }
+    for (int i = 0; i < BUSY_CLIENTS; i++) assert_int_equal(send_one(&far[i], 1, "", 0), 0);
+    run_until(loop, member[1].frames);
+    assert_in_range(served_before_member, 1, BUSY_CLIENTS / 2);
+    assert_int_equal(near[BUSY_CLIENTS - 1].frames, 0);
+    part(&near[BUSY_CLIENTS - 1], &far[BUSY_CLIENTS - 1]);
+    run_until(loop, clients_served == BUSY_CLIENTS - 1);
+    for (int i = 0; i < BUSY_CLIENTS - 1; i++) part(&far[i], &near[i]);
+    part(&member[0], &member[1]);
+}
+
 static void test_out_of_descriptors(void **state)
 {
     struct rlimit old, low;
@@ -1285,6 +1316,7 @@ int main(void)
         T(test_long_pause),
         T(test_unread_does_not_flow),
         T(test_thousands_of_connections),
+        T(test_member_does_not_wait_for_all_clients),
         T(test_out_of_descriptors),
         T(test_random_mix),
     };
