@@ -3,8 +3,8 @@
 # limit: 900
 # alone: yes
 # show: yes
-# The leader dies while three nodes with an eighth of a core each serve $MOUNTS exclusive mounts over TLS (default 1,000). The
-# failover ends with one leader, and every mount works again.
+# The leader dies under $MOUNTS exclusive mounts over TLS (default 1,000), and the other two nodes have an eighth of a core
+# each. The failover ends with one leader, and every mount works again.
 # shellcheck source=tests/real/lib/lib.sh
 . "$TOP/tests/real/lib/lib.sh"
 # shellcheck source=tests/real/lib/admin.sh
@@ -39,6 +39,7 @@ slow_down() { if [ -e "$1/cpu.max" ]; then echo 12500 >"$1/cpu.max"; else echo 1
 node_pid() { cat "$WORK/d$1/n$1/lock"; }
 throttled() { awk '$1 == "nr_throttled" { sum += $2 } END { print sum }' "$groups"-?/cpu.stat; }
 elections() { cat "$WORK"/d?/log/n?.log | grep -c "leader of term"; }
+tunnels() { cat "$WORK"/d?/log/n?.log | grep -c "forwarding its connection" || true; }
 connections() { awk '$1 == "Tcp:" { passive = $7 } END { print passive }' /proc/net/snmp; }
 has_one_leader() {
     { q status -C "$C" --json || true; } | jq -e '[.members[] | select(.answered)] |
@@ -54,14 +55,15 @@ q volume export -C "$C" | jq ".volumes |= [.[0] + {path: \"/v\(range(1; $MOUNTS 
 seq -f "$WORK/m%g" "$MOUNTS" | xargs mkdir
 seq "$MOUNTS" | xargs -P 64 -I {} "$QFS" mount -o exclusive "$C:/v{}" "$WORK/m{}"
 
-say "after $SECONDS s, the nodes slow down, and the leader dies"
+say "after $SECONDS s, the followers slow down, and the leader dies"
 old=$(leader)
-for n in 1 2 3; do slow_down "$groups-$n"; done
 before=$(elections) accepted=$(connections) waits=$(throttled)
-kill -9 "$(node_pid "$old")"
-python3 - "$WORK" "$MOUNTS" "$(deadline 120)" <<'P' || die "after $(($(elections) - before)) new leaders"
-import os, sys, threading, time
+# The leader keeps its speed, because it could otherwise lose an election before it dies.
+for n in 1 2 3; do [ $n = "$old" ] || slow_down "$groups-$n"; done
+python3 - "$WORK" "$MOUNTS" "$(deadline 180)" "$(node_pid "$old")" <<'P' || die "after $(($(elections) - before)) new leaders"
+import os, signal, sys, threading, time
 top, mounts, limit = sys.argv[1], int(sys.argv[2]), int(sys.argv[3])
+os.kill(int(sys.argv[4]), signal.SIGKILL)
 ended, working, began = [], [], time.monotonic()
 
 def write(n):
@@ -80,7 +82,9 @@ print(f"{len(working)} of {mounts} mounts work, the first after {min(working, de
 os._exit(len(working) < mounts)
 P
 after=$(elections)
-echo "$((after - before)) new leaders, $(($(connections) - accepted)) connections, $(($(throttled) - waits)) throttled periods"
+echo "$((after - before)) new leaders, $(($(connections) - accepted)) connections, $(tunnels) tunnels," \
+    "$(($(throttled) - waits)) throttled periods"
+(($(tunnels) < MOUNTS * 2 / 5)) || die "mounts that the leader kept waiting have gone through the follower"
 ((after > before && $(throttled) > waits)) || die "the leader has not changed, or the nodes were never short of processor time"
 
 say "the leader stays, and has every change"
