@@ -57,7 +57,6 @@ struct io__conn *io__conn_new(struct io__net *n)
     c->fd = -1;
     list_init(&c->dirty);
     list_init(&c->later);
-    list_init(&c->unread);
     list_init(&c->granting);
     list_push_back(&n->loop->owned, &c->owned.link);
     return c;
@@ -108,7 +107,6 @@ void io__conn_fail(struct io__conn *c, int err)
     c->err = err;
     list_remove(&c->dirty);
     list_remove(&c->later);
-    list_remove(&c->unread);
     io__grant_end(c);
     clock_disarm(&c->net->loop->clock.base, &c->retry);
     if (unpolling) return;
@@ -487,7 +485,7 @@ static bool queue_client(struct io__conn *c)
 {
     struct io__net *n = c->net;
     if (c->addr || !c->patient || (list_empty(&n->unread) && !time_is_up(n->loop, n->loop->since))) return false;
-    if (list_empty(&c->unread)) list_push_back(&n->unread, &c->unread);
+    if (list_empty(&c->later)) list_push_back(&n->unread, &c->later);
     return true;
 }
 
@@ -496,7 +494,7 @@ void io__net_read_queued(struct io__net *n)
     if (list_empty(&n->unread)) return;
     const uint64_t begun = clock_now(&n->loop->clock.base);
     for (struct list *i; !time_is_up(n->loop, begun) && (i = list_pop_front(&n->unread));)
-        read_turn(container_of(i, struct io__conn, unread));
+        read_turn(container_of(i, struct io__conn, later));
 }
 
 static void on_event(uv_poll_t *p, int status, int events)

@@ -16,6 +16,7 @@
 #include "io/net/local.h"
 #include "io/net/meter.h"
 #include "io/net/uplink.h"
+#include "io/tls/handshake_queue.h"
 #include "base/address.h"
 
 #define ACCEPT_BURST   64
@@ -278,6 +279,7 @@ const struct net_ops io__net_ops = {
     .identity = io__tls_identity,
     .revocations = io__tls_revocations,
     .local = op_local,
+    .crowded = io__handshake_crowded,
     .pace = op_pace,
     .stats = op_stats,
     .traffic = op_traffic,

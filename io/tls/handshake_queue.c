@@ -3,6 +3,7 @@
 
 #include "io/tls/tls.h"
 
+#define CROWD       16u                       /* handshakes that wait for their first step */
 #define MEMBER_NAME "member.quorumfs.invalid" /* the server name in a node's first message */
 #define NAME_WITHIN 512                       /* bytes of that message */
 
@@ -24,7 +25,7 @@ static bool is_crowded(const struct io__handshake_queue *q)
 {
     unsigned waiting = 0;
     for (const struct list *link = q->fresh.next; link != &q->fresh; link = link->next)
-        if (++waiting == IO_HANDSHAKE_CROWD) return true;
+        if (++waiting == CROWD) return true;
     return false;
 }
 
@@ -36,9 +37,15 @@ bool io__handshake_run(struct io__net *n)
     if (!next) return false;
     struct io__conn *c = SSL_get_app_data(container_of(next, struct io__tls_conn, ready)->ssl);
     check(c->state == IO_CONN_HANDSHAKE);
-    c->base.crowded = is_crowded(q);
+    c->tls->is_crowded = is_crowded(q);
     q->step(c);
     return true;
+}
+
+bool io__handshake_crowded(struct conn *conn)
+{
+    const struct io__tls_conn *t = container_of(conn, struct io__conn, base)->tls;
+    return t && t->is_crowded;
 }
 
 struct io__conn *io__handshake_admit(struct io__conn *c, void (*step)(struct io__conn *c))

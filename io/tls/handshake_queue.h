@@ -8,8 +8,6 @@
 
 #include "io/io_priv.h"
 
-#define IO_HANDSHAKE_CROWD 16u /* A connection is `crowded` (struct conn) if this many others wait for their turn. */
-
 struct io__handshake_queue {
     struct list all; /* oldest first */
     unsigned n;
@@ -27,6 +25,7 @@ struct io__conn *io__handshake_admit(struct io__conn *c, void (*step)(struct io_
 void io__handshake_ready(struct io__conn *c);
 /* Runs the next step, and returns false if none was ready. */
 bool io__handshake_run(struct io__net *n);
+bool io__handshake_crowded(struct conn *conn); /* conn_crowded() */
 void io__handshake_remove(struct io__conn *c);
 
 #endif

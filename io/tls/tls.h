@@ -31,6 +31,7 @@ struct io__tls_conn {
     struct list link;                          /* in net.tls.handshakes->all or net.tls.established */
     struct list ready;                         /* in the queue, while a step of an accepted handshake waits */
     bool is_member;                            /* the peer claims to be a node */
+    bool is_crowded;                           /* see conn_crowded() */
     int verdict;                               /* why this side rejected the peer's certificate, or 0 */
     bool started;                              /* the peer's first byte has arrived and is not plaintext */
     struct slice arrived;                      /* received ciphertext that OpenSSL has not consumed yet */

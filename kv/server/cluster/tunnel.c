@@ -79,7 +79,7 @@ void kv__tunnel_open(struct kv_server *s, struct conn *client)
     struct raft_member leader;
     unsigned count = 0;
     list_for_each(link, &s->tunnels) count++;
-    const bool is_busy = count >= TUNNELS_MAX || client->crowded;
+    const bool is_busy = count >= TUNNELS_MAX || conn_crowded(client);
     if (is_busy || s->leading || !s->leader || !node_member(s->node, s->leader, &leader)) {
         conn_close(client);
         return;

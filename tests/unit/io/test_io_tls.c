@@ -282,7 +282,7 @@ static void a_connection_knows_that_it_came_in_a_crowd(void **state)
     listen_as(ROLE_NODE, HOUR_S);
     for (unsigned i = 0; i < CROWD; i++) others[i] = send_first_message(NULL);
     assert_true(connect_client());
-    assert_true(server.conn->crowded);
+    assert_true(conn_crowded(server.conn));
     for (unsigned i = 0; i < CROWD; i++) close(others[i]);
 }
 
@@ -292,7 +292,7 @@ static void idle_connections_are_no_crowd(void **state)
     listen_as(ROLE_NODE, HOUR_S);
     for (unsigned i = 0; i < CROWD; i++) idle[i] = connect_raw();
     assert_true(connect_client());
-    assert_false(server.conn->crowded);
+    assert_false(conn_crowded(server.conn));
     for (unsigned i = 0; i < CROWD; i++) close(idle[i]);
 }
 
