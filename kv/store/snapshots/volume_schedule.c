@@ -2,6 +2,7 @@
 #include "kv/store/snapshots/volume_schedule.h"
 
 #include "base/affix.h"
+#include "base/ordered_key.h"
 #include "fs/snapshots/of_volume.h"
 #include "kv/proto/volume_snapshots.h"
 
@@ -9,46 +10,17 @@ enum part { PART_SCHEDULE = FS_PART_OF_STORE, PART_FROM, PART_UNTIL, PART_CLAIMS
 
 /* ---- keys ---- */
 
-struct row_key {
-    uint8_t bytes[1 + 3 * ORDERED_MAX];
-    size_t length;
-};
-
-static struct slice start_key(struct row_key *key, enum part part)
-{
-    key->bytes[0] = ROW_VOLUME_SNAPSHOT;
-    key->length = 1 + store_ordered(key->bytes + 1, part);
-    return slice_of(key->bytes, key->length);
-}
-
-static struct slice extend_key(struct row_key *key, uint64_t number)
-{
-    key->length += store_ordered(key->bytes + key->length, number);
-    return slice_of(key->bytes, key->length);
-}
-
-static struct slice schedule_key(struct row_key *key, uint64_t volume)
-{
-    start_key(key, PART_SCHEDULE);
-    return extend_key(key, volume);
-}
-
-static struct slice index_key(struct row_key *key, enum part part, uint64_t time, uint64_t volume)
-{
-    start_key(key, part);
-    extend_key(key, time);
-    return extend_key(key, volume);
-}
+#define KEY(...) ROW_KEY(ROW_VOLUME_SNAPSHOT, __VA_ARGS__)
 
 /* Reads the numbers that follow the part. Returns false unless the iterator is at a row of that part. */
 static bool read_key(const struct omap_iter *it, enum part part, uint64_t *numbers, unsigned count)
 {
-    struct row_key key;
-    const struct slice prefix = start_key(&key, part);
+    const struct slice prefix = KEY(part);
     if (!it->valid || !slice_starts_with(omap_iter_key(it), prefix)) return false;
+    struct slice rest = slice_after(omap_iter_key(it), prefix.n);
     for (unsigned i = 0; i < count; i++) {
-        if (!load_ordered(slice_after(omap_iter_key(it), key.length), &numbers[i])) return false;
-        extend_key(&key, numbers[i]);
+        if (!load_ordered(rest, &numbers[i])) return false;
+        rest = slice_after(rest, ORDERED_KEY(numbers[i]).n);
     }
     return true;
 }
@@ -58,9 +30,8 @@ static bool read_key(const struct omap_iter *it, enum part part, uint64_t *numbe
 struct kv__volume_schedule kv__volume_schedule_load(const struct omap *map, uint64_t volume)
 {
     struct kv__volume_schedule row = {0};
-    struct row_key key;
     struct slice bytes;
-    if (!omap_get(map, schedule_key(&key, volume), &bytes)) return row;
+    if (!omap_get(map, KEY(PART_SCHEDULE, volume), &bytes)) return row;
     struct reader in = reader_of(bytes);
     kv_schedule_decode(&in, &row.schedule);
     for (unsigned kind = KV_SNAPSHOT_MANUAL + 1; kind < KV_SNAPSHOT_KINDS; kind++) row.slot[kind] = get_u64(&in);
@@ -72,42 +43,39 @@ struct kv__volume_schedule kv__volume_schedule_load(const struct omap *map, uint
 void kv__volume_schedule_save(struct omap *map, uint64_t volume, const struct kv__volume_schedule *row)
 {
     const struct kv__volume_schedule old = kv__volume_schedule_load(map, volume);
-    struct row_key key;
     struct buf bytes = {0};
     check(volume && row->idle_from <= row->idle_until);
-    omap_del(map, index_key(&key, PART_FROM, old.idle_from, volume));
-    omap_del(map, index_key(&key, PART_UNTIL, old.idle_until, volume));
+    omap_del(map, KEY(PART_FROM, old.idle_from, volume));
+    omap_del(map, KEY(PART_UNTIL, old.idle_until, volume));
     if (kv_schedule_total(&row->schedule) == 0) {
-        omap_del(map, schedule_key(&key, volume));
+        omap_del(map, KEY(PART_SCHEDULE, volume));
         return;
     }
     kv_schedule_encode(&row->schedule, &bytes);
     for (unsigned kind = KV_SNAPSHOT_MANUAL + 1; kind < KV_SNAPSHOT_KINDS; kind++) put_u64(&bytes, row->slot[kind]);
     put_u64(&bytes, row->idle_from);
     put_u64(&bytes, row->idle_until);
-    omap_put(map, schedule_key(&key, volume), buf_slice(&bytes));
-    omap_put(map, index_key(&key, PART_FROM, row->idle_from, volume), slice_str(""));
-    omap_put(map, index_key(&key, PART_UNTIL, row->idle_until, volume), slice_str(""));
+    omap_put(map, KEY(PART_SCHEDULE, volume), buf_slice(&bytes));
+    omap_put(map, KEY(PART_FROM, row->idle_from, volume), slice_str(""));
+    omap_put(map, KEY(PART_UNTIL, row->idle_until, volume), slice_str(""));
     buf_free(&bytes);
 }
 
 uint64_t kv__volume_schedule_next(const struct omap *map, uint64_t after)
 {
-    struct row_key key;
     struct omap_iter it;
     uint64_t volume;
     if (after == UINT64_MAX) return 0;
-    omap_seek(&it, map, schedule_key(&key, after + 1));
+    omap_seek(&it, map, KEY(PART_SCHEDULE, after + 1));
     return read_key(&it, PART_SCHEDULE, &volume, 1) ? volume : 0;
 }
 
 uint64_t kv__volume_schedule_due(const struct omap *map, uint64_t now_s)
 {
     enum { TIME, VOLUME, NUMBERS };
-    struct row_key key;
     struct omap_iter it;
     uint64_t found[NUMBERS];
-    omap_seek_le(&it, map, index_key(&key, PART_FROM, UINT64_MAX, UINT64_MAX));
+    omap_seek_le(&it, map, KEY(PART_FROM, UINT64_MAX, UINT64_MAX));
     if (!read_key(&it, PART_FROM, found, NUMBERS)) return 0;
     if (found[TIME] > now_s) return found[VOLUME];
     omap_next(&it);
@@ -118,18 +86,16 @@ uint64_t kv__volume_schedule_due(const struct omap *map, uint64_t now_s)
 
 uint32_t kv__volume_claims_load(const struct omap *map)
 {
-    struct row_key key;
     struct slice row;
-    return omap_get(map, start_key(&key, PART_CLAIMS), &row) && row.n == sizeof(uint32_t) ? load_u32(row.p) : 0;
+    return omap_get(map, KEY(PART_CLAIMS), &row) && row.n == sizeof(uint32_t) ? load_u32(row.p) : 0;
 }
 
 void kv__volume_claims_save(struct omap *map, uint32_t claims)
 {
-    struct row_key key;
     uint8_t row[sizeof claims];
     store_u32(row, claims);
     if (claims)
-        omap_put(map, start_key(&key, PART_CLAIMS), slice_of(row, sizeof row));
+        omap_put(map, KEY(PART_CLAIMS), slice_of(row, sizeof row));
     else
-        omap_del(map, start_key(&key, PART_CLAIMS));
+        omap_del(map, KEY(PART_CLAIMS));
 }
