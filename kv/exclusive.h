@@ -42,6 +42,11 @@ enum { KV_USE_AWAITS_WRITERS = 1 };
 /* With this one, it returns fs_volume_settings_of() instead, so INO may be in a snapshot. */
 enum { KV_USE_SETTINGS = 2 };
 
+/* Restores into parts of one volume share its mark. If the DATA of VOLUME_MARK starts with one of these bytes, the rest
+ * is a sentence without a semicolon, which it adds to the advice or removes from it. The mark ends with the last one.
+ * An addition fails with -E2BIG if there is no room for it. */
+enum { KV_MARK_ADDS = 1, KV_MARK_REMOVES = 2 };
+
 struct kv_volume_use {
     uint64_t volume, session; /* The session is 0 if nobody holds it. */
     bool is_silent;           /* The holder would lose the volume at once to anybody who asks. */

@@ -712,7 +712,7 @@ permissions or attributes, and warns of omitted volumes.
 
 ## undelete
 
-*undelete* [*--from* _NAME_] [*--to* _PATH_] [*--no-verify*] [*--timeout* _TIME_] _PATH_...
+*undelete* [*--from* _NAME_] [*--to* _PATH_] [*--files-only*] [*--no-verify*] [*--timeout* _TIME_] _PATH_...
 	Restore each file or tree from the newest snapshot that has it, or from _NAME_. The command never overwrites: a
 	directory that still exists gets only the entries that it lacks. A file is restored whole or not at all, and
 	repeating the command completes an interrupted one. It exits with 1 if there was nothing to restore.
@@ -727,8 +727,8 @@ permissions or attributes, and warns of omitted volumes.
 	The command reads the files that it restores, names those that have lost data, and then exits with 1. For a single file
 	without *--from*, it takes the newest readable version. *--no-verify* omits the reading.
 
-	A volume is restored as a volume with its limits and options, which needs the role *admin*. A copy into or out of a
-	volume with parity is refused; use *cp* from _.snapshots_.
+	Volumes and *--files-only* work as for *restore*, but a volume that exists keeps its settings. A copy into or out of
+	a volume with parity is refused; use *cp* from _.snapshots_.
 
 	Without *--to*, a deleted hard link is restored as a link if the file still has another name, with the same
 	contents and permissions. The search for that name is limited to two million entries.
@@ -825,12 +825,15 @@ A killed backup may leave a file .quorumfs-\*.partial, which you can delete.
 *--to* _DIR_
 	Restore into this directory of the cluster, which must be empty or absent.
 
+*--files-only*
+	Restore volumes as plain directories, and set no quotas.
+
 *restore* refuses absolute paths, .. and paths through symlinks. If an archive names a file twice, the
 later member replaces the earlier, as in tar.
 
-Volumes get the limits that they had when the backup ran, even with *--snapshot*. If the target is
-inside a volume or the identity lacks the role *admin*, *restore* makes plain directories instead, and
-warns. A target that is a volume keeps its limits.
+Volumes get the limits, options and schedules that they had when the backup ran, even with *--snapshot*. That needs the
+role *admin*. A target that is a volume keeps its settings, and gets those that it lacks. If a volume or a setting would
+be lost, as inside another volume, the command changes nothing and fails. From a pipe, it stops at that volume.
 
 Unlike *restore*, GNU tar ignores *chattr* flags, leaves spaces and non-ASCII bytes in attribute names escaped as
 *%XX*, and can be up to 2 s off for times before 1970. Without *--acls*, a file with an ACL gets the permissions of

@@ -38,13 +38,13 @@ struct backup_job {
     uint64_t stall_ms;                  /* for output that accepts nothing; 0: no limit */
     const struct fs_snapshot *snapshot; /* the tree to read; NULL: the current one */
     const struct fs_snapshot *since;    /* the older tree of an increment or a comparison */
-    /* A restore reports each volume that it cannot recreate as it was. */
     void (*warn)(struct backup_job *job, const char *text);
     void (*inform)(struct backup_job *job, const char *text); /* of a setting that a restore has changed */
     uint32_t caller;                                          /* the user who runs undelete */
     struct holds *holds; /* for the volumes that undelete and clones create (admin/hold/hold.h), */
     const char *advice;  /* and their advice while they are unfinished */
     bool despite_locks;  /* backup_replace() also replaces locked files. */
+    bool files_only;     /* A restore or undelete makes plain directories for volumes, and sets no quotas. */
     bool skip_damaged;   /* backup_create() leaves out the files that have lost data, and warns of each. */
     struct omap *copied; /* Unless NULL, it gets the files that undelete takes, or would take; see job.h. */
     struct omap *links;  /* Unless NULL, it lets several calls of backup_replace() restore the names of one file. */

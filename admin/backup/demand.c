@@ -82,6 +82,7 @@ int backup__demand_add(struct backup__demand *d, struct backup_job *job, int fd)
     if (job->base_id && backup__reader_next(&reader)) subtract_removals(d, &reader);
     while (backup__reader_next(&reader)) {
         if (d->carried) backup__carried_note(d->carried, &reader);
+        if (d->carried && !reader.repeated) backup__volumes_admit(d->carried->volumes, &reader.member);
         if (!reader.repeated) add_member(d, &reader);
     }
     backup__reader_close(&reader);

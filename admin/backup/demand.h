@@ -12,7 +12,7 @@ struct backup__demand {
     /* The caller sets these three fields and zeroes the rest. */
     bool compresses; /* The data counts as it would be stored with compression. */
     bool has_increments;
-    struct backup__carried *carried; /* notes the members; may be NULL */
+    struct backup__carried *carried; /* notes the members, and its volumes admit them; may be NULL */
 
     uint64_t bytes, peak;
     uint64_t marked;             /* the data in parity volumes, including files that are replaced later */

@@ -46,6 +46,7 @@ backup_sources = files(
   'undelete/undo_point.c',
   'undelete/versions.c',
   'unreadable.c',
+  'volume_fit.c',
   'volumes.c',
 )
 libarchive_headers = dependency('libarchive', version: '>=3.6').partial_dependency(compile_args: true, includes: true)

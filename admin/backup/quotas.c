@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 
+#include "admin/backup/volume_fit.h"
 #include "base/format.h"
 #include "kv/proto/unscheduled.h"
 #include "kv/proto/volume_snapshots.h"
@@ -65,10 +66,9 @@ static void add_setting(struct backup__member *member, uint64_t id, const struct
 static bool is_exclusion(struct slice name) { return slice_eq(name, slice_str(KV_SNAPSHOT_EXCLUDED_XATTR)); }
 
 /* An earlier release would take the scan's mark of an omitted volume for --no-snapshots. */
-static void describe_schedule(struct backup_job *job, struct backup__member *member)
+static void describe_schedule(struct backup_job *job, struct backup__member *member, bool is_unscheduled)
 {
-    if (backup__quotas_unscheduled(job, member->attr.ino, 0))
-        backup__member_add_xattr(member, slice_str(UNSCHEDULED_XATTR), slice_str("1"));
+    if (is_unscheduled) backup__member_add_xattr(member, slice_str(UNSCHEDULED_XATTR), slice_str("1"));
     if (!backup__member_is_unscheduled(member)) return;
     backup__member_remove_xattrs(member, is_exclusion);
     struct kv_reply reply;
@@ -78,24 +78,22 @@ static void describe_schedule(struct backup_job *job, struct backup__member *mem
     backup__member_add_xattr(member, slice_str(OMITTED_XATTR), slice_str(is_new ? OMITTED_NEW : "1"));
 }
 
-/* A confined identity may ask only about its present volume. */
-static void describe_own_schedule(struct backup_job *job, struct backup__member *member)
+/* A volume that has been deleted since the snapshot has the settings that it had last. */
+static bool describe_volume(struct backup_job *job, struct backup__member *member)
 {
-    const struct kv_op list = {.code = KV_VSNAP_LIST, .ino = member->attr.ino};
-    struct buf reply = {0}, value = {0};
-    struct kv_volume_history history;
-    int err = backup__predates(job, LEVEL_0_13) ? 0 : ask(job, &list, &reply);
-    if (err && err != -EACCES && err != -EOPNOTSUPP)
-        backup_fail(job, err, "cannot read the schedule of a volume: %s", err_text(err));
-    struct reader in = reader_of(buf_slice(&reply));
-    if (kv_volume_history_next(&in, &history) && kv_schedule_total(&history.schedule)) {
-        buf_printf(&value, "%" PRIu32, history.schedule.every_s);
-        for (unsigned kind = KV_SNAPSHOT_MANUAL + 1; kind < KV_SNAPSHOT_KINDS; kind++)
-            buf_printf(&value, " %" PRIu32, history.schedule.keep[kind]);
-        backup__member_add_xattr(member, slice_str(SCHEDULE_XATTR), buf_slice(&value));
-    }
-    buf_free(&reply);
+    const uint64_t tag = job->snapshot ? fs_snapshot_tag(job->snapshot->id) : 0;
+    struct fs_volume_settings settings;
+    struct buf value = {0};
+    if (!backup__settings_of(job, member->attr.ino | tag, &settings)) return false;
+    if (settings.account.given) add_setting(member, 0, &settings.account);
+    describe_schedule(job, member, settings.unscheduled);
+    const struct kv_schedule schedule = backup__schedule_in(&settings);
+    buf_printf(&value, "%" PRIu32, schedule.every_s);
+    for (unsigned kind = KV_SNAPSHOT_MANUAL + 1; kind < KV_SNAPSHOT_KINDS; kind++)
+        buf_printf(&value, " %" PRIu32, schedule.keep[kind]);
+    if (kv_schedule_total(&schedule)) backup__member_add_xattr(member, slice_str(SCHEDULE_XATTR), buf_slice(&value));
     buf_free(&value);
+    return true;
 }
 
 void backup__quotas_describe(struct backup_job *job, struct backup__member *member)
@@ -106,13 +104,13 @@ void backup__quotas_describe(struct backup_job *job, struct backup__member *memb
     struct kv_quota entry;
     if (member->path.n == 0 || is_volume) backup__member_remove_xattrs(member, is_setting);
     if ((!is_root && !is_volume) || backup__predates(job, LEVEL_0_7)) return;
+    if (!is_root && describe_volume(job, member)) return;
     int err = is_root ? kv_quota_list(ask, job, KV_QUOTA_SETTINGS, &entries) : ask(job, &get, &entries);
     if (err && err != -ENOENT) backup_fail(job, err, "cannot read the quotas: %s", err_text(err));
     for (struct reader in = reader_of(buf_slice(&entries)); kv_quota_next(&in, &entry);)
         if (!is_root || entry.account.id >= FS_DEFAULT_ACCOUNT)
             add_setting(member, is_root ? entry.account.id : 0, &entry.account.limit);
-    if (!is_root) describe_schedule(job, member);
-    if (!is_root) describe_own_schedule(job, member);
+    if (!is_root) describe_schedule(job, member, backup__quotas_unscheduled(job, member->attr.ino, 0));
     buf_free(&entries);
 }
 
@@ -194,19 +192,6 @@ static int restore_account(struct backup_job *job, const struct fs_account *want
     return err;
 }
 
-/* Returns NULL for an error that makes the restore fail. */
-static const char *explain(int err)
-{
-    switch (err) {
-    case -EXDEV:
-        return "they apply to the whole cluster, and this restore has --to";
-    case -EACCES:
-        return "that needs an identity with the role admin";
-    default:
-        return NULL;
-    }
-}
-
 void backup__quotas_restore(struct backup_job *job, struct slice entries, bool to_root)
 {
     struct kv_quota entry;
@@ -218,9 +203,9 @@ void backup__quotas_restore(struct backup_job *job, struct slice entries, bool t
         if (err == -EEXIST) err = 0;
     }
     if (differs) backup__warn(job, "users and groups that have quotas keep them; the backup has others");
-    if (explain(err))
-        backup__warn(job, "the quotas of users and groups are not restored: %s; see `quorumfs quota set`",
-                     explain(err));
+    if (err == -EXDEV)
+        backup__warn(job, "the quotas of users and groups are not restored: they apply to the whole cluster, and this "
+                          "restore has --to; see `quorumfs quota set`");
     else if (err)
         backup_fail(job, err, "cannot restore the quotas of users and groups: %s", err_text(err));
 }

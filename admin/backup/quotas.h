@@ -23,8 +23,8 @@ void backup__quotas_collect(const struct backup__member *member, struct buf *ent
 struct fs_limits backup__quotas_of_volume(const struct backup__member *member);
 /* Returns the schedule of the member's volume, which is all zero if it has none. */
 struct kv_schedule backup__quotas_schedule(const struct backup__member *member);
-/* Gives the collected users and groups their limits, unless they have some. If the restore was not `to_root`, or lacks
- * the right, it only warns. */
+/* Gives the collected users and groups their limits, unless they have some. If the restore was not `to_root`, it only
+ * warns. */
 void backup__quotas_restore(struct backup_job *job, struct slice entries, bool to_root);
 
 #endif

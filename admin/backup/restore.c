@@ -336,7 +336,8 @@ static void extract(struct restore *r, bool is_stream, bool was_empty)
         if (is_stream && r->job->index && member->path.n == 0 && backup__member_has_xattr(member, COMPRESSION_XATTR))
             backup__compression_restore(r->job, was_empty);
         if (is_stream) backup__carried_note(&r->carried, r->reader);
-        restore_member(r, member);
+        if (is_stream && !r->reader->repeated) backup__volumes_admit(&r->volumes, member);
+        if (!r->job->err) restore_member(r, member);
     }
     place_kept(r);
     while (r->stack.n) close_directory(r);
@@ -353,6 +354,7 @@ int backup_restore(struct backup_job *job, const struct backup_input *inputs, si
     r.carried.volumes = &r.volumes;
     if (!backup__libarchive_load(job) && !backup__path_argument(job, dir, &target))
         find_target(&r, &target, KV_PATH_FIND);
+    backup__volumes_open(&r.volumes);
     bool was_empty = is_cluster_empty(job);
     bool is_stream = !job->err && !backup__preflight(job, inputs, count, r.target.ino, was_empty, &r.carried);
     backup__volumes_begin(&r.volumes);
@@ -367,7 +369,7 @@ int backup_restore(struct backup_job *job, const struct backup_input *inputs, si
     }
     backup__volumes_finish(&r.volumes);
     backup__pipeline_finish(&r.pipeline);
-    backup__quotas_restore(job, buf_slice(&r.quotas), target.n == 0);
+    if (!job->files_only) backup__quotas_restore(job, buf_slice(&r.quotas), target.n == 0);
     backup__carried_report(&r.carried, r.target);
     buf_free(&r.carried.omissions);
     buf_free(&r.quotas);

@@ -1,21 +1,20 @@
 /* volumes.c - see volumes.h. */
 #include "admin/backup/volumes.h"
 
-#include <inttypes.h>
+#include <stdlib.h>
 
 #include "admin/backup/pipeline.h"
 #include "admin/backup/quotas.h"
+#include "admin/backup/volume_fit.h"
+#include "base/affix.h"
 #include "base/format.h"
 #include "kv/exclusive.h"
 #include "kv/proto/unscheduled.h"
-#include "kv/proto/volume_snapshots.h"
 
 struct volume {
-    uint64_t id; /* 0: the restore has not created it */
-    struct fs_amount limit;
-    struct fs_limits settings; /* those of FS_LIMITS_OF_VOLUMES, and KV_UNSCHEDULED */
-    struct fs_volume options;
-    struct kv_schedule schedule;
+    uint64_t id;     /* 0: the restore gives it no settings */
+    bool is_adopted; /* It is the target, and was a volume before. */
+    struct fs_volume_settings settings;
 };
 
 static struct slice key_of(uint64_t *hash, struct slice path)
@@ -33,106 +32,55 @@ static bool find(const struct backup__volumes *volumes, struct slice key, struct
     return true;
 }
 
-static bool parse_limits(struct slice text, struct fs_amount *out)
+static bool has_options(const struct backup_job *job) { return kv_client_level(job->kv) >= LEVEL_0_13; }
+
+static struct fs_volume options_of(const struct backup__member *member)
 {
-    size_t first = backup__decimal(text, &out->bytes);
-    if (first == 0 || first + 1 >= text.n || text.p[first] != ' ') return false;
-    struct slice rest = slice_sub(text, first + 1, text.n - first - 1);
-    return backup__decimal(rest, &out->files) == rest.n && out->bytes <= FS_SIZE_MAX && out->files <= FS_SIZE_MAX;
+    struct fs_volume_settings settings;
+    backup__member_settings(member, &settings);
+    return settings.volume;
 }
 
-static bool is_volume(struct backup_job *job, uint64_t ino, struct fs_volume *out)
+/* ---- admission ---- */
+
+struct backup__destination {
+    struct backup__place place; /* of the target, before the restore */
+    struct backup__fit fit;
+};
+
+void backup__volumes_open(struct backup__volumes *volumes)
 {
-    struct backup__request request = {0};
-    struct kv_volume entry = {0};
-    const uint32_t flags = KV_VOLUME_THIS_ONE | KV_VOLUME_OPTIONS;
-    backup__start(job, &request, &(struct kv_op){.code = KV_VOLUME_LIST, .ino = ino - 1, .flags = flags});
-    int err = backup__finish(job, &request);
-    struct reader in = reader_of(request.reply.data);
-    bool found = !err && kv_volume_next(&in, &entry) && entry.volume.id == ino;
-    *out = entry.volume;
-    buf_free(&request.data);
+    volumes->destination = xmalloc(sizeof *volumes->destination);
+    *volumes->destination =
+        (struct backup__destination){backup__place_of(volumes->job, buf_slice(volumes->target)), {.job = volumes->job}};
+}
+
+static bool has_quotas(const struct backup__member *member)
+{
+    struct buf entries = {0};
+    struct kv_quota entry;
+    bool found = false;
+    backup__quotas_collect(member, &entries);
+    for (struct reader in = reader_of(buf_slice(&entries)); kv_quota_next(&in, &entry);)
+        found |= entry.account.id >= FS_DEFAULT_ACCOUNT;
+    buf_free(&entries);
     return found;
 }
 
-static bool has_no_snapshots(const struct backup__member *member)
+void backup__volumes_admit(struct backup__volumes *volumes, const struct backup__member *member)
 {
-    return backup__member_is_excluded(member) && !backup__member_is_unscheduled(member);
-}
-
-/* The archive of a named snapshot has only UNFINISHED_XATTR for a volume that was unfinished then. */
-static struct fs_volume options_of(const struct backup__member *member)
-{
-    struct fs_volume volume = {0};
-    struct slice text;
-    uint64_t options = 0;
-    if (backup__member_get_xattr(member, KV_OPTIONS_XATTR, &text)) backup__decimal(text, &options);
-    fs_volume_take_options(&volume, options & FS_VOLUME_OPTIONS_0_13);
-    volume.no_snapshots = has_no_snapshots(member);
-    volume.exclusive = backup__member_has_xattr(member, KV_EXCLUSIVE_XATTR);
-    volume.unfinished |= backup__member_has_xattr(member, UNFINISHED_XATTR);
-    return volume;
-}
-
-static bool has_options(const struct backup_job *job) { return kv_client_level(job->kv) >= LEVEL_0_13; }
-
-const char *backup__volumes_obstacle(int err)
-{
-    switch (err) {
-    case -EXDEV:
-        return "it is inside a volume, and volumes do not nest";
-    case -EACCES:
-        return "that needs an identity with the role admin";
-    case -EMLINK:
-        return "the cluster has as many volumes as it can have";
-    case -ENOTEMPTY:
-        return "an earlier archive has filled it as a plain directory";
-    case -EINVAL:
-        return "the root of the cluster cannot be one; name a directory with --to";
-    default:
-        return NULL;
-    }
-}
-
-/* `path` is the absolute path of the directory `ino`. Returns whether it has become a volume. */
-static bool create(struct backup_job *job, struct buf *path, uint64_t ino, struct fs_amount limit,
-                   struct fs_volume options)
-{
-    struct kv_reply reply;
-    struct fs_volume existing;
-    struct slice parent = slice_str(backup__text(path));
-    if (is_volume(job, ino, &existing)) {
-        if (existing.limit.bytes != limit.bytes || existing.limit.files != limit.files)
-            backup__warn(job, PATH_FORMAT " is a volume already and keeps its limits; the backup has others",
-                         backup__text(path));
-        if (existing.exclusive != options.exclusive || existing.parity != options.parity)
-            backup__warn(job, PATH_FORMAT " is a volume already and keeps its options; the backup has others",
-                         backup__text(path));
-        return false;
-    }
-    int err = backup__call(job, &(struct kv_op){.code = KV_LOOKUP, .ino = ino, .name = slice_str("..")}, &reply);
-    const struct kv_op op = kv_op_volume_create(reply.attr.ino, kv_path_last(&parent), &options, 0, 0);
-    if (!err) err = ino == FS_ROOT_INO ? -EINVAL : backup__call(job, &op, &reply);
-    if (backup__volumes_obstacle(err))
-        backup__warn(job, PATH_FORMAT " is restored as a plain directory without its limits, not as a volume: %s",
-                     backup__text(path), backup__volumes_obstacle(err));
-    else if (err)
-        backup__restore_failed(job, err, backup__text(path));
-    job->changed |= !err;
-    return !err;
-}
-
-/* An exemption must precede the files, or the quotas of their owners could refuse them. */
-static void take_settings(struct backup_job *job, struct volume *volume, struct fs_limits settings, const char *path)
-{
-    struct kv_reply reply;
-    const uint32_t options = FS_LIMIT_EXEMPT | ((settings.given | volume->settings.given) & KV_UNSCHEDULED);
-    const struct kv_op op = kv_op_quota_set(volume->id, options, (struct fs_limits){.given = settings.given & options});
-    int err = settings.given || volume->settings.given ? backup__call(job, &op, &reply) : 0;
-    if (err)
-        backup__restore_failed(job, err, path);
+    struct backup__destination *d = volumes->destination;
+    struct fs_volume_settings wanted;
+    if (!volumes->job->index || volumes->job->files_only) return;
+    if (!member->path.n && !volumes->target->n && has_quotas(member)) backup__fit_quotas(&d->fit);
+    if (!backup__member_is_volume(member)) return;
+    struct buf key = backup__joined(buf_slice(volumes->target), buf_slice(&member->path));
+    backup__member_settings(member, &wanted);
+    if (d->place.is_volume && !member->path.n)
+        backup__fit_existing(&d->fit, &d->place, buf_slice(&key), &wanted);
     else
-        volume->settings = settings;
+        backup__fit_volume(&d->fit, &d->place, member->path.n, buf_slice(&key), &wanted);
+    buf_free(&key);
 }
 
 /* ---- holding ---- */
@@ -142,15 +90,15 @@ static int judge_hold(struct backup__volumes *volumes, int err)
     return err ? backup_fail(volumes->job, err, "cannot restore: %s", holds_why(volumes->holds)) : 0;
 }
 
-/* The advice is also how a repetition recognizes the mark of its first attempt. */
+#define ADVICE_START "a restore into /"
+
 static struct buf advice_for(struct backup__volumes *volumes)
 {
     struct buf advice = {0};
-    buf_printf(
-        &advice,
-        "a restore into /%.512s has not ended; to undo it, remove the files there, and delete the volumes that it "
-        "has created; to finish it, repeat the restore after that",
-        backup__text(volumes->target));
+    buf_printf(&advice,
+               ADVICE_START "%.512s has not ended; to undo it, remove the files there, and delete the volumes that it "
+                            "has created; to finish it, repeat the restore after that",
+               backup__text(volumes->target));
     return advice;
 }
 
@@ -167,16 +115,44 @@ int backup_show_unfinished(struct backup_job *job, uint64_t id, bool is_unfinish
     return backup_fail(job, err, "cannot mark a volume as %sfinished: %s", is_unfinished ? "un" : "", err_text(err));
 }
 
+/* The result borrows from the request. */
+static struct kv_volume_use read_use(struct backup_job *job, uint64_t id, struct backup__request *request)
+{
+    struct kv_volume_use use;
+    backup__start(job, request, &(struct kv_op){.code = KV_VOLUME_USE, .ino = id});
+    const int err = backup__finish(job, request);
+    if (!err && kv_volume_use_decode(request->reply.data, &use)) return use;
+    backup_fail(job, err ? err : QE_FRAME, "cannot read the state of the volume: %s", err_text(err ? err : QE_FRAME));
+    return (struct kv_volume_use){0};
+}
+
+/* Restores into other parts may have marked the volume too. A repetition adds the sentence of its first attempt. */
+static void mark_part(struct backup__volumes *volumes, struct backup_job *job, bool is_unfinished)
+{
+    struct backup__request request = {0};
+    struct buf data = {0};
+    put_u8(&data, is_unfinished ? KV_MARK_ADDS : KV_MARK_REMOVES);
+    buf_printf(&data, ADVICE_START "%.512s has not ended (empty that, and repeat it)", backup__text(volumes->target));
+    for (uint8_t *semicolon; (semicolon = memchr(data.p, ';', data.n));) *semicolon = '?';
+    const struct kv_op op = {.code = KV_VOLUME_MARK, .ino = volumes->around, .data = buf_slice(&data)};
+    const int err = backup__call(job, &op, &(struct kv_reply){0});
+    if (err)
+        backup_fail(job, err, "cannot mark the volume: %s",
+                    err == -EBUSY   ? "a mount or command has just taken it"
+                    : err == -E2BIG ? "too many restores into it have not ended; wait for one, or see `quorumfs status`"
+                                    : err_text(err));
+    else if (is_unfinished || !read_use(job, volumes->around, &request).is_unfinished)
+        backup_show_unfinished(job, volumes->around, is_unfinished);
+    buf_free(&request.data);
+    buf_free(&data);
+}
+
 /* An empty advice marks the volume as finished. */
 static void mark(struct backup__volumes *volumes, struct backup_job *job, uint64_t id, const char *advice)
 {
-    const struct kv_op op = {.code = KV_VOLUME_MARK, .ino = id, .data = slice_str(advice)};
     if (job->err || !has_options(job)) return;
-    if (id == volumes->around && !volumes->holds_around) {
-        const int err = backup__call(job, &op, &(struct kv_reply){0});
-        if (err)
-            backup_fail(job, err, "cannot mark the volume: %s",
-                        err == -EBUSY ? "a mount or command has just taken it" : err_text(err));
+    if (id == volumes->around && !volumes->destination->place.is_volume) {
+        mark_part(volumes, job, advice[0]);
     } else if (advice[0]) {
         if (!judge_hold(volumes, holds_begin(volumes->holds, id, advice))) backup_show_unfinished(job, id, true);
     } else if (!backup_show_unfinished(job, id, false)) {
@@ -198,75 +174,89 @@ bool backup__has_room_for_mark(const struct backup__member *member)
     return fields / 2 < FS_XATTR_MAX;
 }
 
-/* Returns the inode of the target, or of the deepest directory above it that exists. */
-static uint64_t find_place(struct backup__volumes *volumes, bool *is_target)
-{
-    struct fs_attr dir = {.ino = FS_ROOT_INO, .mode = S_IFDIR};
-    uint64_t ino = dir.ino;
-    *is_target = true;
-    for (struct slice rest = buf_slice(volumes->target); rest.n && *is_target;) {
-        *is_target = backup__walk(volumes->job, kv_path_next(&rest), KV_PATH_FIND, &dir) == 0;
-        if (*is_target) ino = dir.ino;
-    }
-    return ino;
-}
-
 bool backup__member_has_parity(const struct backup__member *member) { return options_of(member).parity; }
 
 bool backup__is_in_parity_volume(struct backup_job *job, uint64_t ino)
 {
-    struct backup__request request = {0};
-    struct kv_volume_use use;
-    struct fs_volume volume;
-    if (job->err || !has_options(job)) return false;
-    backup__start(job, &request, &(struct kv_op){.code = KV_VOLUME_USE, .ino = ino});
-    const bool found =
-        backup__finish(job, &request) == 0 && kv_volume_use_decode(request.reply.data, &use) && use.volume;
-    buf_free(&request.data);
-    return found && is_volume(job, use.volume, &volume) && volume.parity;
+    struct fs_volume_settings settings;
+    return backup__settings_of(job, ino, &settings) && settings.volume.parity;
+}
+
+/* Another command would end the mark of a part together with its own. */
+static void refuse_unfinished(struct backup_job *job, struct kv_volume_use use)
+{
+    struct buf why = {0};
+    use.session = 0;
+    hold_explain(&use, &why);
+    backup_fail(job, -EUCLEAN, "nothing was restored, because %s", (const char *)why.p);
+    buf_free(&why);
 }
 
 void backup__volumes_begin(struct backup__volumes *volumes)
 {
     struct backup_job *job = volumes->job;
     struct backup__request request = {0};
-    struct kv_volume_use use;
-    struct fs_volume volume;
-    bool is_target;
+    const struct backup__place *place = &volumes->destination->place;
+    const uint64_t id = place->around.volume.id;
     volumes->holds = holds_new(job->loop, job->kv, job->timeout_ms);
-    if (job->err || !has_options(job) || !volumes->target->n) return;
-    const uint64_t place = find_place(volumes, &is_target);
-    backup__start(job, &request, &(struct kv_op){.code = KV_VOLUME_USE, .ino = place});
-    if (backup__finish(job, &request) == 0 && kv_volume_use_decode(request.reply.data, &use)) {
-        struct buf advice = advice_for(volumes);
-        const bool is_whole = is_target && place == use.volume;
-        const bool holds = is_whole || (is_volume(job, use.volume, &volume) && volume.exclusive);
-        const bool marks = is_whole || !use.is_unfinished || slice_eq(use.advice, buf_slice(&advice));
-        if (holds || use.session) judge_hold(volumes, holds_take(volumes->holds, use.volume));
-        if (!job->err && !holds && use.session) judge_hold(volumes, holds_release(volumes->holds, use.volume));
-        volumes->holds_around = holds;
-        volumes->was_finished = !use.is_unfinished;
-        if (!job->err && marks) mark_unfinished(volumes, volumes->around = use.volume);
-        buf_free(&advice);
+    if (job->err || !has_options(job) || !id) return;
+    struct kv_volume_use use = read_use(job, id, &request);
+    const bool holds = place->is_volume || place->around.volume.exclusive;
+    if (!job->err && (holds || use.session)) {
+        if (!judge_hold(volumes, holds_take(volumes->holds, id))) use = read_use(job, id, &request);
+        if (!job->err && !holds) judge_hold(volumes, holds_release(volumes->holds, id));
     }
+    if (!place->is_volume && use.is_unfinished && !slice_starts_with(use.advice, slice_str(ADVICE_START)))
+        refuse_unfinished(job, use);
+    struct buf own = {0};
+    buf_printf(&own, ADVICE_START "%.512s has not ended", backup__text(volumes->target));
+    volumes->was_finished =
+        !use.is_unfinished || (!place->is_volume && !memmem(use.advice.p, use.advice.n, own.p, own.n));
+    if (!job->err) mark_unfinished(volumes, volumes->around = id);
+    buf_free(&own);
     buf_free(&request.data);
 }
 
 /* ---- members ---- */
 
 /* It is born unfinished, so no service can start on it before the restore holds it. */
-static bool create_held(struct backup__volumes *volumes, struct buf *path, uint64_t ino, const struct volume *volume)
+static bool create(struct backup__volumes *volumes, struct buf *path, uint64_t ino, struct fs_volume options)
 {
     struct backup_job *job = volumes->job;
-    struct fs_volume options = volume->options;
+    struct kv_reply reply;
+    struct slice parent = slice_str(backup__text(path));
+    options.limit = (struct fs_amount){0};
     options.unfinished = true;
     if (!has_options(job)) fs_volume_take_options(&options, fs_volume_options(&options) & FS_VOLUME_NO_SNAPSHOTS);
-    if (!create(job, path, ino, volume->limit, options)) return false;
-    if (volume->options.parity && !options.parity)
-        backup__warn(job, PATH_FORMAT " is restored without parity, which needs release 0.13.0 on all members",
-                     backup__text(path));
-    if (judge_hold(volumes, holds_take(volumes->holds, ino)) == 0) mark_unfinished(volumes, ino);
-    return true;
+    int err = backup__call(job, &(struct kv_op){.code = KV_LOOKUP, .ino = ino, .name = slice_str("..")}, &reply);
+    const struct kv_op op = kv_op_volume_create(reply.attr.ino, kv_path_last(&parent), &options, 0, 0);
+    if (!err) err = backup__call(job, &op, &reply);
+    if (backup__volumes_obstacle(err))
+        backup__fit_refuse(&volumes->destination->fit, slice_after(buf_slice(path), 1), "%s",
+                           err == -ENOTEMPTY ? "an earlier archive has filled it as a plain directory"
+                                             : backup__volumes_obstacle(err));
+    else if (err)
+        backup__restore_failed(job, err, backup__text(path));
+    job->changed |= !err;
+    if (!err && judge_hold(volumes, holds_take(volumes->holds, ino)) == 0) mark_unfinished(volumes, ino);
+    return !err;
+}
+
+static struct fs_limits account_of(const struct fs_volume_settings *settings)
+{
+    struct fs_limits account = settings->account;
+    if (settings->unscheduled) account.given |= KV_UNSCHEDULED;
+    return account;
+}
+
+/* An exemption must precede the files, or the quotas of their owners could refuse them. */
+static void take_exemptions(struct backup_job *job, uint64_t id, uint32_t before, uint32_t given, const char *path)
+{
+    struct kv_reply reply;
+    const uint32_t options = FS_LIMIT_EXEMPT | ((given | before) & KV_UNSCHEDULED);
+    const struct kv_op op = kv_op_quota_set(id, options, (struct fs_limits){.given = given & options});
+    const int err = given || before ? backup__call(job, &op, &reply) : 0;
+    if (err) backup__restore_failed(job, err, path);
 }
 
 /* Below LEVEL_0_13, the option is an attribute, which each increment first removes. */
@@ -280,50 +270,66 @@ static void take_sharing(struct backup_job *job, uint64_t id, bool was_exclusive
     if (err) backup__restore_failed(job, err, path);
 }
 
+/* The target keeps its own settings, and gets the others of the backup. Returns whether there are any. */
+static bool adopt(const struct backup__volumes *volumes, struct fs_volume_settings *settings)
+{
+    const struct fs_volume_settings wanted = *settings;
+    *settings = volumes->destination->place.around;
+    settings->volume.unfinished = wanted.volume.unfinished;
+    return backup__settings_add(settings, &wanted) != NULL;
+}
+
 void backup__volumes_restore(struct backup__volumes *volumes, const struct backup__member *member, uint64_t ino)
 {
+    struct backup_job *job = volumes->job;
+    const struct backup__place *place = &volumes->destination->place;
     uint64_t hash;
     struct volume volume;
-    struct fs_amount limit;
     struct buf path = backup__volumes_path(volumes, buf_slice(&member->path));
-    struct slice text, key = key_of(&hash, buf_slice(&member->path));
-    bool is_new = !find(volumes, key, &volume);
-    bool has_limits = backup__member_get_xattr(member, KV_SNAPSHOT_VOLUME_XATTR, &text) && parse_limits(text, &limit);
-    if (has_limits) volume.limit = limit;
-    if (has_limits) volume.schedule = backup__quotas_schedule(member);
-    const bool was_exclusive = volume.options.exclusive;
-    volume.options = options_of(member);
-    if (is_new && create_held(volumes, &path, ino, &volume)) volume.id = ino;
-    if (volume.id)
-        take_sharing(volumes->job, ino, is_new ? volume.options.exclusive : was_exclusive, volume.options.exclusive,
-                     backup__text(&path));
-    if (!backup__has_room_for_mark(member)) backup_show_unfinished(volumes->job, ino, false);
-    if (ino == volumes->around) volumes->stays_unfinished = volume.options.unfinished;
-    if (is_new && volume.id && !has_limits)
-        backup__warn(volumes->job, PATH_FORMAT " is restored as a volume without limits, because the backup lacks them",
-                     backup__text(&path));
-    if (volume.id) take_settings(volumes->job, &volume, backup__quotas_of_volume(member), backup__text(&path));
+    const struct slice key = key_of(&hash, buf_slice(&member->path));
+    const bool is_new = !find(volumes, key, &volume);
+    struct fs_volume_settings before = volume.settings;
+    const bool has_limits = backup__member_settings(member, &volume.settings);
+    if (!has_limits) {
+        volume.settings.volume.limit = before.volume.limit;
+        memcpy(volume.settings.schedule, before.schedule, sizeof before.schedule);
+    }
+    volume.is_adopted = place->is_volume && ino == place->at.ino;
+    if (volume.is_adopted) {
+        if (!volume.id) before = place->around;
+        if (adopt(volumes, &volume.settings) && !job->files_only) volume.id = ino;
+    } else if (is_new && !job->files_only && !place->around.volume.id) {
+        if (create(volumes, &path, ino, volume.settings.volume)) volume.id = ino;
+        before.volume.exclusive = volume.settings.volume.exclusive;
+        if (volume.id && !has_limits)
+            backup__warn(job, PATH_FORMAT " is restored as a volume without limits, because the backup lacks them",
+                         backup__text(&path));
+    }
+    if (volume.id) {
+        take_sharing(job, ino, before.volume.exclusive, volume.settings.volume.exclusive, backup__text(&path));
+        take_exemptions(job, ino, account_of(&before).given, account_of(&volume.settings).given, backup__text(&path));
+    }
+    if (!backup__has_room_for_mark(member)) backup_show_unfinished(job, ino, false);
+    if (ino == volumes->around) volumes->stays_unfinished = volume.settings.volume.unfinished;
     omap_put(volumes->found, key, slice_of(&volume, sizeof volume));
     buf_free(&path);
 }
 
 bool backup__volumes_exclude(struct backup_job *job, struct slice path)
 {
-    struct fs_volume volume;
-    struct fs_attr dir = {.ino = FS_ROOT_INO, .mode = S_IFDIR};
     kv_path_last(&path);
-    while (path.n && backup__walk(job, kv_path_next(&path), KV_PATH_FIND, &dir) == 0)
-        if (is_volume(job, dir.ino, &volume)) return volume.no_snapshots;
-    return false;
+    return backup__place_of(job, path).around.volume.no_snapshots;
 }
 
 bool backup__volumes_outdated(const struct backup__volumes *volumes, const struct backup__member *member)
 {
     uint64_t hash;
     struct volume volume;
-    if (!find(volumes, key_of(&hash, buf_slice(&member->path)), &volume) || !volume.id) return false;
-    return !backup__member_is_volume(member) || volume.options.no_snapshots != has_no_snapshots(member) ||
-           volume.options.parity != options_of(member).parity;
+    if (!find(volumes, key_of(&hash, buf_slice(&member->path)), &volume) || !volume.id || volume.is_adopted)
+        return false;
+    const struct fs_volume made = volume.settings.volume, wanted = options_of(member);
+    return !backup__member_is_volume(member) || made.no_snapshots != wanted.no_snapshots ||
+           made.parity != wanted.parity;
 }
 
 bool backup__volumes_forget(struct backup__volumes *volumes, struct slice path)
@@ -370,20 +376,23 @@ static void end_hold(struct backup__volumes *volumes, uint64_t id, bool was_unfi
     mark(volumes, volumes->job, id, was_unfinished ? advice : "");
 }
 
-/* This comes last, so that no snapshot has a part of the files, or keeps an increment from deleting the volume. */
-static void start_schedule(struct backup_job *job, const struct volume *volume)
+/* The schedule comes this late, so that no snapshot keeps an increment from deleting the volume. */
+static void finish_volume(struct backup__volumes *volumes, const struct volume *volume)
 {
+    struct backup_job *job = volumes->job;
     struct kv_reply reply;
-    struct buf encoded = {0};
-    kv_schedule_encode(&volume->schedule, &encoded);
-    const struct kv_op op = {.code = KV_VSNAP_SCHEDULE, .ino = volume->id, .data = buf_slice(&encoded)};
-    int err = backup__call(job, &op, &reply);
-    if (err == -EMLINK || err == -ENFILE || err == -EOPNOTSUPP)
-        backup__warn(job, "the volume %" PRIu64 " is restored without its schedule of snapshots: %s", volume->id,
-                     err == -EOPNOTSUPP ? "a member runs an older release" : "there would be too many");
-    else if (err)
-        backup_fail(job, err, "cannot set the schedules of the restored volumes: %s", err_text(err));
-    buf_free(&encoded);
+    const struct kv_op limits = {.code = KV_VOLUME_SET,
+                                 .ino = volume->id,
+                                 .len = volume->settings.volume.limit.bytes,
+                                 .off = volume->settings.volume.limit.files,
+                                 .flags = KV_VOLUME_BYTES | KV_VOLUME_FILES};
+    const struct fs_limits account = account_of(&volume->settings);
+    const struct kv_op others = kv_op_quota_set(volume->id, 0, account);
+    int err = backup__call(job, &limits, &reply);
+    if (!err && account.given) err = backup__call(job, &others, &reply);
+    if (err) backup_fail(job, err, "cannot set the limits of the restored volumes: %s", err_text(err));
+    backup__start_schedule(job, volume->id, &volume->settings);
+    if (!volume->is_adopted) end_hold(volumes, volume->id, volume->settings.volume.unfinished);
 }
 
 void backup__volumes_finish(struct backup__volumes *volumes)
@@ -391,20 +400,8 @@ void backup__volumes_finish(struct backup__volumes *volumes)
     struct omap_iter it;
     for (omap_seek(&it, volumes->found, slice_of("", 1)); it.valid && !volumes->job->err; omap_next(&it)) {
         struct volume volume;
-        struct kv_reply reply;
         memcpy(&volume, omap_iter_value(&it).p, sizeof volume);
-        const struct kv_op op = {.code = KV_VOLUME_SET,
-                                 .ino = volume.id,
-                                 .len = volume.limit.bytes,
-                                 .off = volume.limit.files,
-                                 .flags = KV_VOLUME_BYTES | KV_VOLUME_FILES};
-        const struct kv_op settings = kv_op_quota_set(volume.id, 0, volume.settings);
-        int err = volume.id ? backup__call(volumes->job, &op, &reply) : 0;
-        if (!err && volume.settings.given) err = backup__call(volumes->job, &settings, &reply);
-        if (err) backup_fail(volumes->job, err, "cannot set the limits of the restored volumes: %s", err_text(err));
-        if (volume.id) end_hold(volumes, volume.id, volume.options.unfinished);
-        if (!volumes->job->err && volume.id && kv_schedule_total(&volume.schedule))
-            start_schedule(volumes->job, &volume);
+        if (volume.id) finish_volume(volumes, &volume);
     }
     if (volumes->around) end_hold(volumes, volumes->around, volumes->stays_unfinished);
     if (volumes->around && volumes->was_finished && volumes->job->err && !volumes->job->changed) {
@@ -413,4 +410,5 @@ void backup__volumes_finish(struct backup__volumes *volumes)
         mark(volumes, &withdrawal, volumes->around, "");
     }
     holds_free(volumes->holds);
+    free(volumes->destination);
 }

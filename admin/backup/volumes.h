@@ -1,11 +1,11 @@
 /* volumes.h - recreates the volumes of a backup.
  *
  * A volume gets its limits when the restore has succeeded, because its files may exceed them: a limit can be lowered,
- * and an increment can raise it. Where a volume cannot be recreated, the job warns once and uses the directory.
+ * and an increment can raise it. A target that is a volume already keeps its settings, and gets those that it lacks.
  *
  * The restore holds each volume that it creates, and leaves it unfinished unless it succeeds. It does the same with the
  * volume that is its target, and with an exclusive one around that. A shared one around it is only marked as
- * unfinished, and so stays writable. */
+ * unfinished, because holding it would make the writes of all its other users fail. */
 #ifndef QFS_BACKUP_VOLUMES_H
 #define QFS_BACKUP_VOLUMES_H
 
@@ -17,8 +17,8 @@ struct backup__volumes {
     struct buf *target; /* the path of the restore's top directory */
     struct omap *found; /* the hash of a member's path to what is known about its volume */
     struct holds *holds;
+    struct backup__destination *destination;
     uint64_t around;       /* the volume that existed before, if the restore has marked it */
-    bool holds_around;     /* That volume is exclusive, or is the target. */
     bool was_finished;     /* before the restore */
     bool stays_unfinished; /* That volume is the target, and the archive has it as unfinished. */
 };
@@ -29,13 +29,15 @@ bool backup__is_in_parity_volume(struct backup_job *job, uint64_t ino);
 /* Returns whether UNFINISHED_XATTR fits beside the attributes of the member. */
 bool backup__has_room_for_mark(const struct backup__member *member);
 
+/* Call this first, also if the job has failed. */
+void backup__volumes_open(struct backup__volumes *volumes);
+/* Makes the job fail if the restore would lose the member's volume or its settings (volume_fit.h). */
+void backup__volumes_admit(struct backup__volumes *volumes, const struct backup__member *member);
 /* Call it before the first change, also if the job has failed. */
 void backup__volumes_begin(struct backup__volumes *volumes);
 /* Makes the directory `ino` a volume, or notes new limits for one. The member is a volume, no change is in flight, and
  * a directory that is not yet a volume must still be empty. */
 void backup__volumes_restore(struct backup__volumes *volumes, const struct backup__member *member, uint64_t ino);
-/* Explains why a directory cannot become a volume. Returns NULL for an error that should end the job. */
-const char *backup__volumes_obstacle(int err);
 /* Returns whether a directory above the current `path` is a volume that snapshots leave out. */
 bool backup__volumes_exclude(struct backup_job *job, struct slice path);
 /* Whether the restore has made a volume at the member's path that cannot be changed into what the member is. */

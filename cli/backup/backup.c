@@ -84,6 +84,7 @@ static const struct option_row restore_options[] = {
     OPTION_CLIENT(FIELD(spec)),
     {"--to DIR", OPTION_PATH, FIELD(dir), "restore into this directory of the cluster, which must be empty or absent",
      .once = true},
+    {"--files-only", OPTION_ON, FIELD(job.files_only), "restore volumes as plain directories, and set no quotas"},
     {"--timeout TIME", OPTION_TIME, FIELD(job.timeout_ms), TIMEOUT_HELP},
     {"-q, --quiet", OPTION_ON, FIELD(quiet), "print only errors and warnings"},
     {0},

@@ -182,6 +182,7 @@ int rollback_holds_begin(const struct rollback_holds *holds, const char *remedy)
     for (size_t i = 0; i < holds->count && !err; i++) {
         char *advice = rollback_holds_advice(holds->all[i].path, remedy);
         err = mark(holds, holds->all[i].id, slice_str(advice));
+        if (!err && !holds->all[i].is_whole) err = backup_show_unfinished(job_of(holds), holds->all[i].id, true);
         free(advice);
     }
     if (err == -EBUSY) return fail(EXIT_FAILED, "a mount has just taken the volume; see `quorumfs volume list`");
@@ -195,6 +196,15 @@ static int keep_unfinished(const struct rollback_holds *h, const struct rollback
     return err ? err : mark(h, v->id, slice_str(BACKUP_UNFINISHED_SNAPSHOT));
 }
 
+/* A withdrawal follows a failure of the job. */
+static int unmark(const struct rollback_holds *h, const struct rollback_volume *v)
+{
+    struct backup_job job = *job_of(h);
+    job.err = 0;
+    const int err = v->is_whole ? 0 : backup_show_unfinished(&job, v->id, false);
+    return err ? err : mark(h, v->id, (struct slice){0});
+}
+
 int rollback_holds_finish(const struct rollback_holds *holds, bool is_complete)
 {
     int err = 0;
@@ -202,7 +212,7 @@ int rollback_holds_finish(const struct rollback_holds *holds, bool is_complete)
         if (is_complete && holds->all[i].stays_unfinished)
             err = keep_unfinished(holds, &holds->all[i]);
         else if (is_complete || !holds->all[i].was_unfinished)
-            err = mark(holds, holds->all[i].id, (struct slice){0});
+            err = unmark(holds, &holds->all[i]);
     return err && is_complete ? catalog_failed(err, "mark the volume as finished") : 0;
 }
 

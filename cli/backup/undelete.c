@@ -18,7 +18,7 @@
 enum { DEFAULT_TIMEOUT_MS = 30 * 1000 };
 
 static const char usage[] =
-    "usage: quorumfs undelete [--from NAME] [--to PATH] PATH...\n"
+    "usage: quorumfs undelete [--from NAME] [--to PATH] [--files-only] PATH...\n"
     "       quorumfs undelete --replace [--from NAME] [--dry-run] [--force] [--no-undo] PATH...\n"
     "       quorumfs undelete --list PATH...\n"
     "\n"
@@ -45,6 +45,7 @@ static const struct option_row options[] = {
     {"--list", OPTION_ON, FIELD(list), "show the distinct versions, each with the newest snapshot that has it"},
     {"--from NAME", OPTION_TEXT, FIELD(from), "restore from this snapshot", .once = true},
     {"--to PATH", OPTION_PATH, FIELD(to), "restore under this path instead", .once = true},
+    {"--files-only", OPTION_ON, FIELD(job.files_only), "restore volumes as plain directories"},
     {"--replace", OPTION_ON, FIELD(replace),
      "make PATH equal to the snapshot, after taking a snapshot of the present state"},
     {"--dry-run", OPTION_ON, FIELD(rollback.dry_run), "with --replace: only list the changes"},
@@ -211,6 +212,8 @@ static int check_arguments(const struct command *c, const struct parsed_line *pa
     if (c->from && (!c->from[0] || strlen(c->from) > FS_NAME_MAX))
         return fail(EXIT_FAILED, "there is no snapshot named '%s'; see `quorumfs snapshot list`", c->from);
     if (c->to && c->replace) return usage_error("undelete", "--replace cannot be combined with --to");
+    if (c->job.files_only && (c->replace || c->list))
+        return usage_error("undelete", "--files-only cannot be combined with --replace or --list");
     if (c->to && parsed->count > 1) return usage_error("undelete", "--to needs a single PATH");
     if (c->job.despite_locks && !c->replace) return usage_error("undelete", "--force needs --replace");
     if (c->rollback.no_undo && !(c->replace && c->from))

@@ -2,8 +2,10 @@
 #include "fs/accounts/volume_settings.h"
 
 #include "base/codec.h"
+#include "base/ordered_key.h"
 #include "fs/inode.h"
 #include "fs/snapshots/history.h"
+#include "fs/snapshots/of_volume.h"
 #include "fs/snapshots/omitted.h"
 
 static void code_settings(struct codec c, struct fs_volume_settings *s)
@@ -16,6 +18,7 @@ static void code_settings(struct codec c, struct fs_volume_settings *s)
     code_u32(c, s->account.given);
     code_u64(c, s->account.retained);
     code_flags(c, &s->unscheduled);
+    code_array(c, s->schedule);
     if (c.reads) fs_volume_take_options(&s->volume, options);
 }
 
@@ -32,11 +35,16 @@ bool fs_volume_settings_decode(struct slice bytes, struct fs_volume_settings *ou
 static bool get_present(const struct fs *fs, uint64_t id, struct fs_volume_settings *out)
 {
     struct fs_account account;
+    struct slice row;
     if (!fs_volume_get(fs, id, &out->volume)) return false;
     check(fs_account_get(fs, id, &account));
     out->account =
         (struct fs_limits){.given = account.limit.given & FS_LIMITS_OF_VOLUMES, .retained = account.limit.retained};
     out->unscheduled = fs_volume_is_unscheduled(fs, id);
+    memset(out->schedule, 0, sizeof out->schedule);
+    /* The first part of the store has the schedules, and each of its rows starts with one. */
+    if (omap_get(fs->map, ROW_KEY(ROW_VOLUME_SNAPSHOT, FS_PART_OF_STORE, id), &row) && row.n >= sizeof out->schedule)
+        memcpy(out->schedule, row.p, sizeof out->schedule);
     return true;
 }
 

@@ -1,4 +1,4 @@
-/* volume_settings.h - all limits and options of a volume, which outlast it as long as a snapshot has its files.
+/* volume_settings.h - all limits, options and the schedule of a volume, which outlast it while a snapshot has it.
  *
  * Snapshots do not record the settings, so a rollback leaves them alone. From LEVEL_0_13, the deletion of a volume
  * stores them as a saved row (fs/snapshots/history.h) for the key of its record. No view shows that row, and it is
@@ -8,10 +8,13 @@
 
 #include "fs/accounts/account.h"
 
+#define FS_SCHEDULE_BYTES 20U
+
 struct fs_volume_settings {
     struct fs_volume volume;  /* only the id, the limit and the options */
     struct fs_limits account; /* only FS_LIMITS_OF_VOLUMES */
     bool unscheduled;
+    uint8_t schedule[FS_SCHEDULE_BYTES]; /* of its own snapshots, as the store encodes it; zeros for none */
 };
 
 /* Finds those of the volume that contains an inode, which may have the tag of a snapshot. Returns false if it is in no

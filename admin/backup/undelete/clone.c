@@ -15,7 +15,6 @@
 
 #include "admin/backup/undelete/copied_volumes.h"
 #include "admin/backup/undelete/copier.h"
-#include "admin/backup/volumes.h"
 #include "base/format.h"
 #include "kv/exclusive.h"
 #include "kv/proto/volume_snapshots.h"
@@ -402,6 +401,7 @@ int backup_clone_check(struct backup_job *job, struct backup_clone *clone)
         return backup_fail(job, -ENOENT, "%s has no volume " PATH_FORMAT "; `quorumfs volume list` shows the volumes",
                            clone->from ? "that snapshot" : "the cluster", clone->source);
     clone->root_flags = root.flags;
+    memset(clone->settings.schedule, 0, sizeof clone->settings.schedule);
     if (clone->from) return check_snapshot(job, clone);
     if (volume->no_snapshots)
         return backup_fail(job, -EPERM, PATH_FORMAT " has --no-snapshots, so it cannot be cloned; copy it with `cp -a`",

@@ -1,27 +1,14 @@
 /* copied_volumes.c - see copied_volumes.h. */
 #include "admin/backup/undelete/copied_volumes.h"
 
-#include "admin/backup/volumes.h"
+#include "admin/backup/quotas.h"
 #include "admin/hold/hold.h"
+#include "base/affix.h"
 #include "kv/exclusive.h"
 #include "kv/proto/quota.h"
 #include "kv/proto/unscheduled.h"
 
 static bool has_level(const struct backup_job *job) { return kv_client_level(job->kv) >= LEVEL_0_13; }
-
-bool backup__settings_of(struct backup_job *job, uint64_t ino, struct fs_volume_settings *out)
-{
-    struct backup__request request = {0};
-    *out = (struct fs_volume_settings){0};
-    if (job->err || !has_level(job)) return false;
-    backup__start(job, &request, &(struct kv_op){.code = KV_VOLUME_USE, .ino = ino, .flags = KV_USE_SETTINGS});
-    int err = backup__finish(job, &request);
-    if (!err && !fs_volume_settings_decode(request.reply.data, out)) err = QE_FRAME;
-    if (err && err != -ENODEV && err != -EACCES)
-        backup_fail(job, err, "cannot read the settings of a volume: %s", err_text(err));
-    buf_free(&request.data);
-    return !err;
-}
 
 /* ---- the steps of a copy ---- */
 
@@ -74,6 +61,7 @@ int backup__copy_finish(struct backup_job *job, uint64_t id, const struct fs_vol
                               .flags = KV_VOLUME_BYTES | KV_VOLUME_FILES};
     configure(job, set, path);
     if (settings->account.given & FS_LIMIT_RETAINED) configure(job, kv_op_quota_set(id, 0, settings->account), path);
+    backup__start_schedule(job, id, settings);
     if (job->err || !settings->volume.unfinished)
         return job->err ? job->err : judge_hold(job, holds_finish(job->holds, id), path);
     backup__warn(job, PATH_FORMAT " stays unfinished: " BACKUP_UNFINISHED_SNAPSHOT, path);
@@ -82,32 +70,48 @@ int backup__copy_finish(struct backup_job *job, uint64_t id, const struct fs_vol
 
 /* ---- within a tree ---- */
 
+/* Returns false if the limits are unknown, because an earlier release has deleted the volume. */
+static bool settings_in_snapshot(struct backup_job *job, const struct backup__member *member,
+                                 struct fs_volume_settings *out)
+{
+    if (backup__settings_of(job, member->attr.ino | fs_snapshot_tag(job->snapshot->id), out)) return true;
+    struct backup__member described = {.attr = member->attr};
+    put_bytes(&described.xattrs, buf_slice(&member->xattrs));
+    backup__quotas_describe(job, &described);
+    const bool has_limits = backup__member_settings(&described, out);
+    out->volume.no_snapshots = backup__member_is_excluded(member) && !backup__member_is_unscheduled(member);
+    out->unscheduled |= backup__member_is_unscheduled(member);
+    backup__member_free(&described);
+    return has_limits;
+}
+
+static bool is_in_volume(struct backup_job *job, struct slice path)
+{
+    kv_path_last(&path);
+    return path.n && backup__place_of(job, slice_after(path, 1)).around.volume.id;
+}
+
 bool backup__copy_volume(struct backup_job *job, const struct backup__member *member, uint64_t ino, const char *path,
                          bool in_place, struct fs_volume_settings *settings)
 {
     struct kv_reply parent;
     struct slice above = slice_str(path);
     uint64_t id;
-    const bool is_known = backup__settings_of(job, member->attr.ino | fs_snapshot_tag(job->snapshot->id), settings);
-    if (!is_known) {
-        settings->volume.exclusive = has_level(job) && backup__member_has_xattr(member, KV_EXCLUSIVE_XATTR);
-        settings->unscheduled = backup__member_is_unscheduled(member);
-        settings->volume.no_snapshots = backup__member_is_excluded(member) && !settings->unscheduled;
-    }
+    const bool is_known = settings_in_snapshot(job, member, settings);
+    const bool needs_attribute = settings->volume.exclusive && !has_level(job);
+    settings->volume.exclusive &= has_level(job);
     settings->volume.unfinished = has_level(job) && backup__member_has_xattr(member, UNFINISHED_XATTR);
     settings->volume.predecessor = in_place ? member->attr.ino : 0;
     int err = backup__call(job, &(struct kv_op){.code = KV_LOOKUP, .ino = ino, .name = slice_str("..")}, &parent);
+    /* The check before the copy has found that the volume around the top lacks nothing. */
+    if (!err && !member->path.n && is_in_volume(job, above)) return false;
     if (!err) err = backup__copy_create(job, parent.attr.ino, kv_path_last(&above), settings, &id);
     if (err && err != -EEXIST) {
         const char *cause = backup__volumes_obstacle(err);
-        if (cause)
-            backup__warn(job, PATH_FORMAT " was a volume, but becomes a plain directory without limits: %s", path,
-                         cause);
-        else
-            backup_fail(job, err, "cannot create the volume " PATH_FORMAT ": %s", path, err_text(err));
+        backup_fail(job, err, "cannot create the volume " PATH_FORMAT ": %s", path, cause ? cause : err_text(err));
         return false;
     }
-    if (!is_known && !has_level(job) && backup__member_has_xattr(member, KV_EXCLUSIVE_XATTR))
+    if (needs_attribute)
         configure(job, (struct kv_op){.code = KV_SETXATTR, .ino = ino, .name = slice_str(KV_EXCLUSIVE_XATTR)}, path);
     if (!is_known)
         backup__warn(job,
@@ -122,7 +126,7 @@ void backup__copy_drop_labels(struct backup__member *member)
     backup__member_remove_xattrs(member, backup__xattr_is_label);
 }
 
-/* ---- parity ---- */
+/* ---- checks before a copy ---- */
 
 /* Finds the longest part of the path that exists now, and returns it. */
 static struct slice find_existing(struct backup_job *job, struct slice path, struct fs_attr *at)
@@ -138,6 +142,98 @@ static struct slice find_existing(struct backup_job *job, struct slice path, str
     }
     return found;
 }
+
+/* An interrupted run can leave a directory so, before it has made it a volume. */
+static bool is_bare(const struct fs_attr *dir)
+{
+    return (dir->mode & (S_ISVTX | S_IRWXG | S_IRWXO)) == S_ISVTX && dir->size == 0;
+}
+
+/* A volume that has files, or is being filled, keeps its settings. An empty one would become the copy. */
+static void check_existing(struct backup__fit *fit, const struct backup__place *place, struct slice key,
+                           const struct backup__member *member)
+{
+    struct fs_volume_settings wanted;
+    if (place->at.ino == member->attr.ino || place->at.size || !member->attr.size || place->around.volume.unfinished ||
+        backup_unfinished(fit->job, NULL, &place->at))
+        return;
+    settings_in_snapshot(fit->job, member, &wanted);
+    const char *lacked = backup__settings_lack(&place->around, &wanted);
+    if (lacked)
+        backup__fit_refuse(fit, key, "the empty volume there lacks %s; remove it with `quorumfs volume delete`",
+                           lacked);
+}
+
+static void check_volume(struct backup__fit *fit, const struct backup__member *member, struct slice key, bool is_top)
+{
+    struct fs_volume_settings wanted;
+    const struct backup__place place = backup__place_of(fit->job, key);
+    if (place.is_volume) return check_existing(fit, &place, key, member);
+    if (place.exists && !S_ISDIR(place.at.mode) && !fit->is_rollback) return; /* It stays, and gets nothing. */
+    if (place.exists && S_ISDIR(place.at.mode) && !place.around.volume.id && key.n && !is_bare(&place.at))
+        backup__fit_refuse(fit, key, "a plain directory is in its place; rename or remove that");
+    settings_in_snapshot(fit->job, member, &wanted);
+    backup__fit_volume(fit, &place, !is_top, key, &wanted);
+}
+
+static void check_path(struct backup__fit *fit, struct backup__tree tree, struct slice key, bool is_top)
+{
+    struct backup__member member;
+    if (!backup__scan_top(fit->job, tree, key, &member) && backup__member_is_volume(&member))
+        check_volume(fit, &member, key, is_top);
+    backup__member_free(&member);
+}
+
+/* A copy in place recreates the missing directories above its top. */
+static void check_parents(struct backup__fit *fit, struct backup__tree tree, struct slice key)
+{
+    struct fs_attr at;
+    kv_path_last(&key);
+    const size_t existing = find_existing(fit->job, key, &at).n;
+    for (; key.n > existing && !fit->job->err; kv_path_last(&key)) check_path(fit, tree, key, true);
+}
+
+int backup__copy_check_volumes(struct backup_job *job, struct backup__tree tree, struct buf *from, struct slice to)
+{
+    struct backup__fit fit = {.job = job};
+    struct backup__scan scan;
+    struct fs_volume_settings around;
+    if (job->err || job->files_only) return job->err;
+    if (slice_eq(buf_slice(from), to)) check_parents(&fit, tree, to);
+    tree.farthest = PICK_ANCESTOR;
+    backup__scan_open(&scan, job, tree, from);
+    while (backup__scan_next(&scan)) {
+        const struct backup__member *member = &scan.member;
+        const bool is_top = member->path.n == 0, is_volume = backup__member_is_volume(member);
+        if (is_volume) {
+            struct buf key = backup__joined(to, buf_slice(&member->path));
+            check_volume(&fit, member, buf_slice(&key), is_top);
+            buf_free(&key);
+        }
+        /* Volumes do not nest. */
+        if (is_top && (is_volume || !S_ISDIR(member->attr.mode) ||
+                       backup__settings_of(job, member->attr.ino | fs_snapshot_tag(job->snapshot->id), &around)))
+            break;
+    }
+    backup__scan_close(&scan);
+    return job->err;
+}
+
+int backup__copy_check_revivals(struct backup_job *job, struct backup__tree tree, struct slice top, bool creates_top,
+                                struct slice paths)
+{
+    struct backup__fit fit = {.job = job, .is_rollback = true};
+    if (creates_top) check_parents(&fit, tree, top);
+    for (struct reader in = reader_of(paths); reader_left(&in) && !job->err;) {
+        const struct slice path = get_slice32(&in);
+        struct buf key = backup__joined(top, path);
+        check_path(&fit, tree, buf_slice(&key), path.n == 0);
+        buf_free(&key);
+    }
+    return job->err;
+}
+
+/* ---- parity ---- */
 
 /* Returns zeros if the snapshot lacks the path. */
 static struct fs_attr find_past(struct backup_job *job, struct slice key)
@@ -178,7 +274,8 @@ static bool has_parity_below(struct backup_job *job, struct slice key)
 /* An empty name gets every other refusal before EINVAL. */
 static bool may_create_volume(struct backup_job *job, uint64_t dir)
 {
-    return backup__call(job, &(struct kv_op){.code = KV_VOLUME_CREATE, .ino = dir}, &(struct kv_reply){0}) == -EINVAL;
+    return !job->files_only &&
+           backup__call(job, &(struct kv_op){.code = KV_VOLUME_CREATE, .ino = dir}, &(struct kv_reply){0}) == -EINVAL;
 }
 
 /* An interrupted run can leave the top as an empty directory that is about to become a volume. */

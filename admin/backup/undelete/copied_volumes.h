@@ -5,18 +5,15 @@
 #ifndef QFS_BACKUP_COPIED_VOLUMES_H
 #define QFS_BACKUP_COPIED_VOLUMES_H
 
-#include "admin/backup/archive/member.h"
-#include "fs/accounts/volume_settings.h"
+#include "admin/backup/scan.h"
+#include "admin/backup/volume_fit.h"
 
-/* Finds the settings of the volume that contains an inode, which may have the tag of a snapshot. Returns false if there
- * is none, or if the cluster does not know or tell them. */
-bool backup__settings_of(struct backup_job *job, uint64_t ino, struct fs_volume_settings *out);
 /* Makes a new or empty directory an unfinished volume with these options, and stores its id. Returns 0 or the error of
  * fs_volume_create(), which does not make the job fail. */
 int backup__copy_create(struct backup_job *job, uint64_t parent, struct slice name,
                         const struct fs_volume_settings *settings, uint64_t *id);
 /* These three return job->err, and `path` is for messages. The first holds the volume. The second marks it with
- * job->advice, and gives it the remaining options. The third sets its limits, and removes the mark. */
+ * job->advice, and gives it the remaining options. The third sets its limits and schedule, and removes the mark. */
 int backup__copy_hold(struct backup_job *job, uint64_t id, const char *path);
 int backup__copy_begin(struct backup_job *job, uint64_t id, const struct fs_volume_settings *settings,
                        const char *path);
@@ -24,12 +21,17 @@ int backup__copy_finish(struct backup_job *job, uint64_t id, const struct fs_vol
                         const char *path);
 
 /* Creates and begins a copy of job->snapshot's volume `member` in the directory `ino`, which is at `path`. It may have
- * been begun before. Returns false, after a warning or a failure of the job, if it stays a plain directory. */
+ * been begun before. Returns false if the job has failed, or if the files go into the volume around it. */
 bool backup__copy_volume(struct backup_job *job, const struct backup__member *member, uint64_t ino, const char *path,
                          bool in_place, struct fs_volume_settings *settings);
 /* Removes the attributes that tie a volume to its Kubernetes claim or to its making. */
 void backup__copy_drop_labels(struct backup__member *member);
 
+/* Both make the job fail if the copy would lose a volume of the tree or its settings (volume_fit.h). They change
+ * nothing, and return job->err. The second is for a rollback, which lists the paths below `top` as slice32. */
+int backup__copy_check_volumes(struct backup_job *job, struct backup__tree tree, struct buf *from, struct slice to);
+int backup__copy_check_revivals(struct backup_job *job, struct backup__tree tree, struct slice top, bool creates_top,
+                                struct slice paths);
 /* Makes the job fail if a copy between these paths would have to share data between a volume with parity and a place
  * without. It changes nothing. Returns job->err. */
 int backup__copy_check_parity(struct backup_job *job, const char *from, const char *to);

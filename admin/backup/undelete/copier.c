@@ -171,7 +171,7 @@ static void complete_directory(struct backup__copier *c, const struct backup__me
 {
     struct backup__directory *dir = backup__copier_current(c);
     if (backup__has_room_for_mark(member)) set_mark(c, dir, true);
-    if (!c->clones && backup__member_is_volume(member)) begin_volume(c, dir, member);
+    if (!c->clones && !c->job->files_only && backup__member_is_volume(member)) begin_volume(c, dir, member);
     backup__inode_restore(dir->inode, member, false);
     dir->sets_mtime = true;
     c->job->progress.entries++;

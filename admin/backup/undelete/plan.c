@@ -224,6 +224,8 @@ static void visit(void *ctx, struct backup__member *wanted, struct backup__membe
         p->plan->changes++;
         if (p->report) p->report(p->ctx, kind, buf_slice(&shown->path), &shown->attr);
     }
+    if (!p->skipping && wanted && backup__member_is_volume(wanted) && !(present && backup__member_is_volume(present)))
+        put_slice32(&p->plan->revived, buf_slice(&wanted->path));
     if (!present || !S_ISDIR(present->attr.mode)) return;
     const struct ancestor dir = {present->attr.ino, present->attr.flags, present->path.n};
     buf_append(&p->stack, &dir, sizeof dir);
@@ -297,6 +299,7 @@ void backup__plan_free(struct backup__plan *plan)
     }
     free(plan->steps);
     buf_free(&plan->files);
+    buf_free(&plan->revived);
     backup__picks_free(&plan->picks);
     if (plan->owners) omap_free(plan->owners);
     if (plan->links) omap_free(plan->links);

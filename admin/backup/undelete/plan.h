@@ -37,6 +37,7 @@ struct backup__plan {
     struct fs_amount needed;  /* by the objects to create */
     struct omap *owners;      /* from the u64 id of an account to its struct backup__turnover */
     struct buf files;         /* the u64 numbers of the current regular files that have been compared */
+    struct buf revived;       /* the slice32 path of each volume that is none now */
     struct backup__tree tree; /* the snapshot, restricted to `picks` if only those have been compared */
     struct buf picks;
     bool lacks_space;   /* The cluster is full, so every file that is to be replaced is removed first. */

@@ -220,6 +220,8 @@ int backup_replace_check(struct backup_job *job, const char *path, backup_diff_f
     if (!job->err) backup__copy_check_parity(job, path, path);
     if (!job->err) backup__plan_make(&plan, job, NULL, &key, false, report, ctx);
     if (!job->err && creates_top(&plan)) check_parent(job, path);
+    if (!job->err)
+        backup__copy_check_revivals(job, plan.tree, buf_slice(&key), creates_top(&plan), buf_slice(&plan.revived));
     job->progress.entries = plan.changes;
     backup__plan_free(&plan);
     buf_free(&key);

@@ -111,14 +111,38 @@ int kv__exclusive_refusal(const struct kv__store *st, const struct kv_op *op)
 
 /* ---- options ---- */
 
+static void add_sentence(struct buf *advice, struct slice sentence)
+{
+    if (advice->n) put_bytes(advice, slice_str("; "));
+    put_bytes(advice, sentence);
+}
+
+/* Appends the advice that the DATA of a VOLUME_MARK makes of the old one. */
+static void revise_advice(struct buf *out, struct slice old, struct slice data)
+{
+    if (!data.n || (data.p[0] != KV_MARK_ADDS && data.p[0] != KV_MARK_REMOVES)) return put_bytes(out, data);
+    const struct slice own = slice_after(data, 1);
+    while (old.n) {
+        const uint8_t *end = memchr(old.p, ';', old.n);
+        const struct slice sentence = slice_of(old.p, end ? (size_t)(end - old.p) : old.n);
+        if (!slice_eq(sentence, own)) add_sentence(out, sentence);
+        old = slice_after(old, min_u64(old.n, sentence.n + strlen("; ")));
+    }
+    if (data.p[0] == KV_MARK_ADDS) add_sentence(out, own);
+}
+
 int kv__exclusive_mark(struct kv__store *st, const struct kv_op *op)
 {
+    struct buf advice = {0};
     if (st->cur.mount || op->data.n > FS_VOLUME_ADVICE_MAX) return -EINVAL;
     if (!fs_volume_get(&st->fs, op->ino, &(struct fs_volume){0})) return -ENODEV;
     if (kv__exclusive_bars(st, op->ino)) return -EBUSY;
-    fs_volume_switch(&st->fs, op->ino, FS_VOLUME_UNFINISHED, op->data.n);
-    fs_volume_advise(&st->fs, op->ino, op->data);
-    return 0;
+    revise_advice(&advice, fs_volume_advice(&st->fs, op->ino), op->data);
+    const bool fits = advice.n <= FS_VOLUME_ADVICE_MAX;
+    if (fits) fs_volume_switch(&st->fs, op->ino, FS_VOLUME_UNFINISHED, advice.n);
+    if (fits) fs_volume_advise(&st->fs, op->ino, buf_slice(&advice));
+    buf_free(&advice);
+    return fits ? 0 : -E2BIG;
 }
 
 int kv__exclusive_set(struct kv__store *st, const struct kv_op *op)

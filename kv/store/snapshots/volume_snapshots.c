@@ -137,12 +137,19 @@ void kv__volume_snapshots_forget(struct kv__store *st, uint64_t volume)
     if (st->level >= LEVEL_0_13) check(replace_schedule(st, volume, &(struct kv_schedule){0}) == 0);
 }
 
+bool kv__volume_is_vanishing(const struct fs *fs, uint64_t volume)
+{
+    return fs->level >= LEVEL_0_13 && fs_volume_get(fs, volume, &(struct fs_volume){0}) &&
+           fs_volume_of(fs, volume) != volume;
+}
+
 static int set_schedule(struct kv__store *st, const struct kv_op *op)
 {
     struct kv_schedule schedule = {0};
     struct reader in = reader_of(op->data);
     if (!kv_schedule_decode(&in, &schedule) || !reader_done(&in)) return -EINVAL;
     if (op->code == KV_VSNAP_IMPORT && st->site != KV_SITE_STANDBY) return QE_MISMATCH;
+    if (op->code == KV_VSNAP_IMPORT && kv__volume_is_vanishing(&st->fs, op->ino)) return -ENODEV;
     if (op->code == KV_VSNAP_SCHEDULE && st->site != KV_SITE_PRIMARY) return QE_STANDBY;
     if (kv_schedule_total(&schedule) > KV_SNAPSHOTS_PER_VOLUME) return -EMLINK;
     int err = kv_schedule_total(&schedule) || !op->ino ? check_volume(&st->fs, op->ino) : 0;

@@ -19,6 +19,9 @@ int kv__volume_snapshots_exec(struct kv__store *st, const struct kv_op *op, uint
 void kv__volume_snapshots_trim(struct kv__store *st, uint64_t volume);
 /* Ends the schedule of a volume that has been deleted. */
 void kv__volume_snapshots_forget(struct kv__store *st, uint64_t volume);
+/* Returns whether a standby has imported the deletion of the volume, but not yet saved its settings for the snapshots
+ * (fs/accounts/volume_settings.h). The source's lack of settings must not replace them. */
+bool kv__volume_is_vanishing(const struct fs *fs, uint64_t volume);
 
 /* volume_snapshots_query.c */
 bool kv__volume_snapshots_answers(enum kv_code code);

@@ -67,6 +67,7 @@ int kv__volumes_exec(struct kv__store *st, const struct fs_ctx *ctx, const struc
     if (st->level < kv__op_info(op->code)->level) return -EOPNOTSUPP;
     if (op->code == KV_QUOTA_SET && st->site != KV_SITE_PRIMARY) return -EROFS;
     if (op->code == KV_QUOTA_IMPORT && st->site != KV_SITE_STANDBY) return QE_MISMATCH;
+    if (op->code == KV_QUOTA_IMPORT && kv__volume_is_vanishing(&st->fs, op->ino)) return -ENODEV;
     if (op->code == KV_QUOTA_SET || op->code == KV_QUOTA_IMPORT) return set_account(&st->fs, op);
     if (op->code == KV_VOLUME_EXCLUSIVE) return kv__exclusive_set(st, op);
     if (op->code == KV_VOLUME_MARK) return kv__exclusive_mark(st, op);

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # limit: 240
-# A restore recreates volumes and their limits, also from increments. Where it cannot, it restores the files and warns.
+# A restore recreates volumes and their limits, also from increments. Where it cannot, it refuses before any change.
 . "$TOP/tests/real/lib/lib.sh"
 . "$TOP/tests/real/lib/admin.sh"
 up >/dev/null
@@ -34,8 +34,8 @@ q backup -q --path /t/web web.tar
 silent restore -q --to /one/web web.tar
 has_volumes /one "./web 1048576 1"
 q volume create /larger --size 2M
-expect 0 'warning: .*/larger.* keeps its limits' q restore -q --to /larger web.tar
-has_volumes /larger ". 2097152 None"
+silent restore -q --to /larger web.tar
+has_volumes /larger ". 2097152 1"
 
 say "an increment removes, renames, converts and resizes volumes"
 rm -r "$M"/t/{gone,plain,later}/dir
@@ -62,8 +62,19 @@ q volume delete /t/gone
 
 say "volumes do not nest"
 q volume create /outer
-expect 0 "warning: '/outer/web' .*do not nest" q restore -q --to /outer b1.tar b2.tar
+expect 1 "'/outer/gone' .*do not nest.*add --files-only" q restore -q --to /outer b1.tar b2.tar
+[ -z "$(ls -A "$M/outer")" ] || die "the refused restore has created files"
+silent restore -q --files-only --to /outer b1.tar b2.tar
 same "$M/t" "$M/outer"
+
+say "an empty volume that cannot get an option is in the way"
+q volume create /cache --no-snapshots
+q backup -q --path /cache cache.tar
+q volume create /other
+expect 1 'cannot get --no-snapshots; remove it with .quorumfs volume delete' q restore -q --to /other - < <(cat cache.tar)
+q volume delete /other
+silent restore -q --to /other cache.tar
+expect 0 '"snapshots": false' q volume list /other --json
 
 say "tar gets the files"
 [ "$(tar -xOf b1.tar web/dir/file 2>&1)" = web ] || die "tar complains or does not extract the file"

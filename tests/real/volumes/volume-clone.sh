@@ -47,7 +47,12 @@ q undelete --from before-upgrade --to /db-copy /db
 is_copy "$M/db-old" "$M/db-copy"
 [ "$(settings /db-old)" = "$(settings /db-copy)" ] || die "the settings differ: $(settings /db-copy)"
 expect 1 'No such attribute' getfattr -n trusted.quorumfs.claim "$M/db-copy"
-expect 0 'becomes a plain directory.*do not nest' q undelete --from before-upgrade --to /db-copy/inner /db
+q undelete --from before-upgrade --to /db-copy/inner /db
+q volume create /shared
+expect 1 'lacks --exclusive.*do not nest.*add --files-only' q undelete --from before-upgrade --to /shared/inner /db
+refute test -e "$M/shared/inner"
+q undelete --files-only --from before-upgrade --to /shared/inner /db
+is_copy "$M/db-old" "$M/shared/inner"
 
 say "a refusal leaves nothing"
 q volume create /scratch --no-snapshots

@@ -48,7 +48,8 @@ tar -tf web.tar >names
 grep -q key names
 refute grep -q secret names
 expect 1 'ermission denied' q backup all.tar -C "$C:/teams" --identity web.pem
-expect 0 "warning: '/copy' .*role admin" as writer restore web.tar --to /copy
+expect 1 "'/copy' .*role admin.*add --files-only" as writer restore web.tar --to /copy
+as writer restore --files-only web.tar --to /copy
 expect 0 '^value$' as writer kv get copy/key
 as admin restore web.tar --to /by-admin
 expect 0 '/by-admin$' as admin volume list
@@ -85,7 +86,7 @@ rm "$M/key"
 expect 0 ' before$' as web undelete --list "$M/key"
 expect 0 'restored /teams/web ' as web undelete "$M"
 expect 0 '^D /teams/web/file$' as web undelete --replace --dry-run "$M"
-expect 1 'confined identity cannot.*restore with --to' as web undelete --replace "$M"
+expect 1 'confined identity cannot.*restore with .quorumfs undelete --to' as web undelete --replace "$M"
 as web undelete --to "$M/copy" "$M"
 expect 0 '^value$' cat "$M/copy/key"
 rm -r "$M/copy"

@@ -91,7 +91,12 @@ pause_at db/old/tables/1 old undelete --replace --from old /db/old
 touch "$M/db/neighbor"
 kill -9 $!
 expect 1 'is unfinished: a rollback of /db/old has begun' own service /db
+refusal=$said
+q snapshot create part --volume /db
+expect 1 'in the middle of' q volume clone /db /copy --from part
+said=$refusal
 run_advice "finish it with"
+refute grep unfinished <(getfattr -m - "$M/db")
 own service /db
 diff -r old service/old
 stop_service

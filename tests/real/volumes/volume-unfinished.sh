@@ -57,8 +57,13 @@ touch "$M/shared/neighbor"
 expect 1 'is unfinished: a restore into /shared/data' own service /shared
 kill -9 $restore
 expect 1 'is unfinished: a restore into /shared/data' own service /shared
+q restore -q plain.tar --to /shared/beside
+expect 1 'is unfinished: a restore into /shared/data' own service /shared
+q snapshot create part
+expect 1 'in the middle of' q volume clone /shared /clone --from part
 mv "$M/shared/data" "$M/shared/half"
 q restore -q plain.tar --to /shared/data
+refute grep unfinished <(getfattr -m - "$M/shared")
 starts /shared
 
 say "a restore that has changed nothing leaves no mark"

@@ -13,6 +13,8 @@
 #include "fs/snapshots/of_volume.h"
 #include "fs/data/parity_mark.h"
 #include "fs/snapshots/omitted.h"
+#include "fs/accounts/volume_settings.h"
+#include "kv/proto/quota.h"
 #include "kv/proto/unscheduled.h"
 #include "kv/server/data/defrag.h"
 #include "kv/server/server.h"
@@ -784,6 +786,32 @@ static void test_a_standby_gets_the_schedule_of_a_volume_but_not_its_snapshots(v
     pair_stop(&p);
 }
 
+static void test_a_standby_keeps_the_settings_of_a_deleted_volume(void **state)
+{
+    struct pair p;
+    struct fs_volume_settings wanted, found;
+    const struct fs_limits account = {.given = FS_LIMIT_EXEMPT | KV_UNSCHEDULED};
+    start_lone_nodes(&p, 0, 0);
+    assert_int_equal(
+        place_ask(p.source, kv_op_volume_create(FS_ROOT_INO, slice_str("db"), &(struct fs_volume){0}, 0, 0)), 0);
+    const uint64_t db = inode_of(p.source, "db");
+    assert_int_equal(place_ask(p.source, kv_op_quota_set(db, 0, account)), 0);
+    /* The mark keeps the schedule from taking a snapshot, which would prevent the deletion. */
+    assert_int_equal(place_ask(p.source, (struct kv_op){.code = KV_VOLUME_MARK, .ino = db, .data = slice_str("-")}), 0);
+    schedule_volume(p.source, db, 3);
+    assert_true(fs_volume_settings_of(place_fs(p.source), db, &wanted));
+    copy_now(&p);
+    const uint64_t tag = fs_snapshot_tag(place_status(p.standby).state.base.id);
+    assert_int_equal(
+        place_ask(p.source, (struct kv_op){.code = KV_VOLUME_DELETE, .ino = FS_ROOT_INO, .name = slice_str("db")}), 0);
+    copy_now(&p);
+    assert_false(fs_volume_get(place_fs(p.standby), db, &found.volume));
+    assert_true(fs_volume_settings_of(place_fs(p.standby), db | tag, &found));
+    assert_true(found.unscheduled && found.account.given == FS_LIMIT_EXEMPT);
+    assert_memory_equal(found.schedule, wanted.schedule, sizeof found.schedule);
+    pair_stop(&p);
+}
+
 static void test_a_lone_standby_stores_file_data_once(void **state)
 {
     enum { SIZE = 16 };
@@ -1325,6 +1353,7 @@ int main(void)
         cmocka_unit_test(test_a_standby_gets_the_volumes_that_the_schedule_omits),
         cmocka_unit_test(test_a_standby_gets_the_options_of_volumes),
         cmocka_unit_test(test_a_standby_gets_the_schedule_of_a_volume_but_not_its_snapshots),
+        cmocka_unit_test(test_a_standby_keeps_the_settings_of_a_deleted_volume),
         cmocka_unit_test(test_a_lone_standby_stores_file_data_once),
         cmocka_unit_test(test_a_witness_of_a_standby_needs_no_file_data),
         cmocka_unit_test(test_a_slow_transfer_switches_only_to_a_cheaper_target),

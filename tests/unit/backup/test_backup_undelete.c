@@ -15,10 +15,12 @@
 #include "admin/hold/hold.h"
 #include "base/format.h"
 #include "fs/snapshots/history.h"
+#include "fs/snapshots/of_volume.h"
 #include "fs/snapshots/omitted.h"
 #include "kv/lock/table.h"
 #include "kv/proto/quota.h"
 #include "kv/proto/unscheduled.h"
+#include "kv/store/snapshots/volume_schedule.h"
 
 enum { FILE_BYTES = 1000, OWNER = 1234, SESSION_TTL_S = 60 };
 
@@ -846,6 +848,208 @@ static void no_copy_crosses_the_border_of_parity(void **state)
     end_world();
 }
 
+/* ---- volumes that would be lost ---- */
+
+enum { WEEKLY = 3 };
+
+static uint64_t make_plain_volume(const char *name)
+{
+    return change(kv_op_volume_create(FS_ROOT_INO, slice_str(name), &(struct fs_volume){0}, 0, 0));
+}
+
+/* Makes the volume above/t/db, with one file, several settings and a schedule. */
+static uint64_t start_with_database(void)
+{
+    struct buf schedule = {0};
+    start_world(1);
+    const uint64_t id = make_volume("db", FS_VOLUME_EXCLUSIVE | KV_UNSCHEDULED);
+    make_file(id, "table");
+    change((struct kv_op){.code = KV_VOLUME_SET, .ino = id, .len = LIMIT_BYTES, .flags = KV_VOLUME_BYTES});
+    change(kv_op_quota_set(id, 0, (struct fs_limits){FS_LIMIT_RETAINED, .retained = RETAINED}));
+    kv_schedule_encode(&(struct kv_schedule){.keep[KV_SNAPSHOT_WEEKLY] = WEEKLY}, &schedule);
+    change((struct kv_op){.code = KV_VSNAP_SCHEDULE, .ino = id, .data = buf_slice(&schedule)});
+    buf_free(&schedule);
+    fake_run(&rig.world->f, 5 * S);
+    return id;
+}
+
+static void delete_database(uint64_t id)
+{
+    struct fs_snapshot own;
+    assert_true(fs_volume_snapshot_next(store(), id, 0, &own));
+    char *name = str_printf("%.*s", (int)own.name.n, (const char *)own.name.p);
+    remove_entry(id, name, KV_VSNAP_DELETE);
+    free(name);
+    remove_entry(id, "table", KV_UNLINK);
+    remove_entry(ino_of("above/t"), "db", KV_VOLUME_DELETE);
+}
+
+static uint32_t weekly_of(const char *path)
+{
+    return kv__volume_schedule_load(store()->map, volume_at(path)).schedule.keep[KV_SNAPSHOT_WEEKLY];
+}
+
+static void assert_is_database(const char *path)
+{
+    struct fs_volume volume;
+    struct fs_account account;
+    assert_true(fs_volume_get(store(), volume_at(path), &volume) && fs_account_get(store(), volume.id, &account));
+    assert_int_equal(fs_volume_options(&volume), FS_VOLUME_EXCLUSIVE);
+    assert_int_equal(volume.limit.bytes, LIMIT_BYTES);
+    assert_int_equal(account.limit.retained, RETAINED);
+    assert_true(fs_volume_is_unscheduled(store(), volume.id));
+    assert_int_equal(weekly_of(path), WEEKLY);
+    assert_true(fs_child(store(), volume.id, slice_str("table"), NULL));
+}
+
+static int archive_of(const struct fs_snapshot *snapshot, const char *path)
+{
+    struct backup_job job = job_for(snapshot, NULL);
+    const int fd = memfd_create("archive", MFD_CLOEXEC);
+    if (backup_create(&job, path, fd, false)) fail_msg("%s", job.message);
+    return fd;
+}
+
+/* `refusal` is a part of the expected message, or NULL for a success. */
+static void assert_outcome(const struct backup_job *job, const char *refusal)
+{
+    fake_run(&rig.world->f, 50 * MS);
+    if (refusal ? !job->err || !strstr(job->message, refusal) : job->err != 0)
+        fail_msg("expected '%s', but got '%s'", refusal ? refusal : "", job->message);
+    assert_true(!refusal || !job->changed);
+}
+
+static void restore_to(int fd, const char *path, bool files_only, const char *refusal)
+{
+    struct backup_job job = job_for(NULL, NULL);
+    job.files_only = files_only;
+    assert_int_equal(lseek(fd, 0, SEEK_SET), 0);
+    backup_restore(&job, &(struct backup_input){fd, "archive"}, 1, path);
+    assert_outcome(&job, refusal);
+}
+
+static void undelete_to(const struct fs_snapshot *snapshot, const char *from, const char *to, const char *refusal)
+{
+    struct backup_job job = job_for(snapshot, NULL);
+    job.holds = holds_new(NULL, job.kv, 0);
+    job.advice = "repeat it";
+    backup_undelete(&job, from, to);
+    holds_free(job.holds);
+    assert_outcome(&job, refusal);
+}
+
+static bool exists(const char *path) { return fs_walk(store(), slice_str(path), &(struct fs_attr){0}) == 0; }
+
+static void a_restore_loses_no_volume(void **state)
+{
+    start_with_database();
+    const int tree = archive_of(NULL, "/above/t"), alone = archive_of(NULL, "/above/t/db");
+    make_plain_volume("shared");
+    change(kv_op_volume_create(FS_ROOT_INO, slice_str("cache"), &(struct fs_volume){.no_snapshots = true}, 0, 0));
+    restore_to(tree, "/shared", false, "do not nest");
+    restore_to(alone, "/shared/part", false, "lacks --exclusive");
+    restore_to(alone, "/cache", false, "cannot get a schedule");
+    restore_to(alone, "/shared", false, NULL);
+    assert_is_database("shared");
+    restore_to(alone, "/shared/part", false, NULL);
+    restore_to(tree, "/cache", true, NULL);
+    assert_true(exists("shared/part/table") && exists("cache/db/table"));
+    close(tree);
+    close(alone);
+    end_world();
+}
+
+static void undelete_loses_no_volume(void **state)
+{
+    const uint64_t id = start_with_database(), top = ino_of("above/t");
+    const struct fs_snapshot snapshot = take_snapshot();
+    make_plain_volume("shared");
+    undelete_to(&snapshot, "/above/t", "/shared/t", "do not nest");
+    undelete_to(&snapshot, "/above/t/db", "/shared/db", "lacks --exclusive");
+    undelete_to(&snapshot, "/above/t/db", "/shared", "the empty volume there lacks --exclusive");
+    delete_database(id);
+    remove_entry(top, "a", KV_UNLINK);
+    make(top, "db", S_IFDIR | 0755);
+    undelete_to(&snapshot, "/above/t", "/above/t", "a plain directory is in its place");
+    struct backup_job job = job_for(&snapshot, NULL);
+    backup_replace_check(&job, "/above/t", NULL, NULL);
+    assert_outcome(&job, "a plain directory is in its place");
+    assert_false(exists("above/t/a"));
+    remove_entry(top, "db", KV_RMDIR);
+    undelete_to(&snapshot, "/above/t", "/above/t", NULL);
+    assert_is_database("above/t/db");
+    end_world();
+}
+
+static void a_deleted_volume_keeps_its_schedule(void **state)
+{
+    const uint64_t id = start_with_database();
+    const struct fs_snapshot snapshot = take_snapshot();
+    delete_database(id);
+    const int fd = archive_of(&snapshot, "/above/t/db");
+    restore_to(fd, "/restored", false, NULL);
+    assert_is_database("restored");
+    undelete_to(&snapshot, "/above/t/db/table", "/above/t/db/table", NULL);
+    assert_is_database("above/t/db");
+    fake_run(&rig.world->f, 15 * S);
+    assert_true(fs_volume_snapshot_next(store(), volume_at("above/t/db"), 0, &(struct fs_snapshot){0}));
+    close(fd);
+    end_world();
+}
+
+static void a_restore_into_a_part_leaves_the_mark_of_another(void **state)
+{
+    static const char other[] = "\1a restore into /shared/other has not ended";
+    start_world(1);
+    const int fd = archive_of(NULL, "/above/t/sub");
+    const uint64_t id = make_plain_volume("shared");
+    change((struct kv_op){.code = KV_VOLUME_MARK, .ino = id, .data = slice_str("a rollback of /shared/x has begun")});
+    restore_to(fd, "/shared/first", false, "is unfinished: a rollback");
+    change((struct kv_op){.code = KV_VOLUME_MARK, .ino = id});
+    restore_to(fd, "/shared/first", false, NULL);
+    assert_false(is_unfinished(id));
+    change((struct kv_op){.code = KV_VOLUME_MARK, .ino = id, .data = slice_str(other)});
+    restore_to(fd, "/shared/second", false, NULL);
+    assert_true(is_unfinished(id) && slice_eq(fs_volume_advice(store(), id), slice_str(other + 1)));
+    close(fd);
+    end_world();
+}
+
+/* ---- permissions ---- */
+
+static void set_mode(const char *path, uint32_t mode)
+{
+    change((struct kv_op){.code = KV_SETATTR, .ino = ino_of(path), .flags = FS_SET_MODE, .mode = mode});
+}
+
+static void undelete_shows_no_entry_to_more_users(void **state)
+{
+    const struct fs_snapshot snapshot = start_world(1);
+    struct backup_job job = job_for(&snapshot, NULL);
+    assert_int_equal(backup_undelete(&job, "/above/t/a", "/a"), -EPERM);
+    assert_false(exists("a"));
+    remove_entry(ino_of("above/t"), "a", KV_UNLINK);
+    set_mode("above", 0755);
+    job = job_for(&snapshot, NULL);
+    assert_int_equal(backup_undelete(&job, "/above/t", "/above/t"), -EPERM);
+    assert_false(exists("above/t/a"));
+    set_mode("above", 0750);
+    undelete_to(&snapshot, "/above/t", "/above/t", NULL);
+    assert_true(exists("above/t/a"));
+    end_world();
+}
+
+static void undelete_fills_no_directory_of_another_owner(void **state)
+{
+    const struct fs_snapshot snapshot = start_world(1);
+    const uint64_t sub = ino_of("above/t/sub");
+    remove_entry(sub, "b", KV_UNLINK);
+    change((struct kv_op){.code = KV_SETATTR, .ino = sub, .flags = FS_SET_UID, .uid = OWNER + 1});
+    undelete_to(&snapshot, "/above/t/sub/b", "/above/t/sub/b", "belongs to another user");
+    assert_false(exists("above/t/sub/b"));
+    end_world();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -866,6 +1070,13 @@ int main(void)
         cmocka_unit_test(a_deleted_volume_returns_with_its_settings),
         cmocka_unit_test(the_settings_go_with_the_last_snapshot),
         cmocka_unit_test(no_copy_crosses_the_border_of_parity),
+        cmocka_unit_test(a_restore_loses_no_volume),
+        cmocka_unit_test(undelete_loses_no_volume),
+        cmocka_unit_test(a_deleted_volume_keeps_its_schedule),
+        cmocka_unit_test(a_restore_into_a_part_leaves_the_mark_of_another),
+        cmocka_unit_test(undelete_shows_no_entry_to_more_users),
+        cmocka_unit_test(undelete_fills_no_directory_of_another_owner),
     };
+    if (getenv("QFS_ONLY")) cmocka_set_test_filter(getenv("QFS_ONLY"));
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,311 @@
+/* volume_fit.c - see volume_fit.h. */
+#include "admin/backup/volume_fit.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "admin/backup/quotas.h"
+#include "kv/exclusive.h"
+#include "kv/proto/unscheduled.h"
+#include "kv/proto/volume_snapshots.h"
+
+_Static_assert(FS_SCHEDULE_BYTES == KV_SNAPSHOT_KINDS * sizeof(uint32_t), "the settings hold an encoded schedule");
+
+static bool has_level(const struct backup_job *job)
+{
+    return (job->offline ? job->offline->level : kv_client_level(job->kv)) >= LEVEL_0_13;
+}
+
+/* ---- settings ---- */
+
+bool backup__settings_of(struct backup_job *job, uint64_t ino, struct fs_volume_settings *out)
+{
+    struct backup__request request = {0};
+    *out = (struct fs_volume_settings){0};
+    if (job->err || !has_level(job)) return false;
+    backup__start(job, &request, &(struct kv_op){.code = KV_VOLUME_USE, .ino = ino, .flags = KV_USE_SETTINGS});
+    int err = backup__finish(job, &request);
+    if (!err && !fs_volume_settings_decode(request.reply.data, out)) err = QE_FRAME;
+    if (err && err != -ENODEV && err != -EACCES)
+        backup_fail(job, err, "cannot read the settings of a volume: %s", err_text(err));
+    buf_free(&request.data);
+    return !err;
+}
+
+static bool parse_limits(struct slice text, struct fs_amount *out)
+{
+    size_t first = backup__decimal(text, &out->bytes);
+    if (first == 0 || first + 1 >= text.n || text.p[first] != ' ') return false;
+    struct slice rest = slice_sub(text, first + 1, text.n - first - 1);
+    return backup__decimal(rest, &out->files) == rest.n && out->bytes <= FS_SIZE_MAX && out->files <= FS_SIZE_MAX;
+}
+
+/* The archive of a named snapshot has only UNFINISHED_XATTR for a volume that was unfinished then. */
+bool backup__member_settings(const struct backup__member *member, struct fs_volume_settings *out)
+{
+    const struct kv_schedule schedule = backup__quotas_schedule(member);
+    struct buf encoded = {0};
+    struct slice text;
+    struct fs_amount limit;
+    uint64_t options = 0;
+    *out = (struct fs_volume_settings){.account = backup__quotas_of_volume(member)};
+    out->unscheduled = out->account.given & KV_UNSCHEDULED;
+    out->account.given &= FS_LIMITS_OF_VOLUMES;
+    if (backup__member_get_xattr(member, KV_OPTIONS_XATTR, &text)) backup__decimal(text, &options);
+    fs_volume_take_options(&out->volume, options & FS_VOLUME_OPTIONS_0_13);
+    out->volume.no_snapshots = backup__member_is_excluded(member) && !backup__member_is_unscheduled(member);
+    out->volume.exclusive = backup__member_has_xattr(member, KV_EXCLUSIVE_XATTR);
+    out->volume.unfinished |= backup__member_has_xattr(member, UNFINISHED_XATTR);
+    kv_schedule_encode(&schedule, &encoded);
+    memcpy(out->schedule, encoded.p, sizeof out->schedule);
+    buf_free(&encoded);
+    if (!backup__member_get_xattr(member, KV_SNAPSHOT_VOLUME_XATTR, &text) || !parse_limits(text, &limit)) return false;
+    out->volume.limit = limit;
+    return true;
+}
+
+struct kv_schedule backup__schedule_in(const struct fs_volume_settings *settings)
+{
+    struct kv_schedule schedule = {0};
+    struct reader in = reader_of(slice_of(settings->schedule, sizeof settings->schedule));
+    return kv_schedule_decode(&in, &schedule) ? schedule : (struct kv_schedule){0};
+}
+
+static uint32_t scheduled_in(const struct fs_volume_settings *settings)
+{
+    const struct kv_schedule schedule = backup__schedule_in(settings);
+    return kv_schedule_total(&schedule);
+}
+
+const char *backup__settings_add(struct fs_volume_settings *settings, const struct fs_volume_settings *wanted)
+{
+    const uint32_t account = wanted->account.given & ~settings->account.given;
+    struct fs_amount *limit = &settings->volume.limit;
+    const char *added = NULL;
+    if (wanted->unscheduled && !settings->unscheduled && !settings->volume.no_snapshots) {
+        settings->unscheduled = true;
+        added = "--no-scheduled-snapshots";
+    }
+    if (account) added = account & FS_LIMIT_RETAINED ? "--retained" : "--no-user-quotas";
+    if (account & FS_LIMIT_RETAINED) settings->account.retained = wanted->account.retained;
+    settings->account.given |= account;
+    if (wanted->volume.limit.files && !limit->files) {
+        limit->files = wanted->volume.limit.files;
+        added = "--files";
+    }
+    if (wanted->volume.limit.bytes && !limit->bytes) {
+        limit->bytes = wanted->volume.limit.bytes;
+        added = "--size";
+    }
+    if (scheduled_in(wanted) && !scheduled_in(settings)) {
+        memcpy(settings->schedule, wanted->schedule, sizeof settings->schedule);
+        added = "a schedule of snapshots";
+    }
+    if (wanted->volume.exclusive && !settings->volume.exclusive) {
+        settings->volume.exclusive = true;
+        added = "--exclusive";
+    }
+    return added;
+}
+
+/* Only a new volume can get these. */
+static const char *lacks_fixed(const struct fs_volume_settings *settings, const struct fs_volume_settings *wanted)
+{
+    const struct fs_volume *has = &settings->volume, *had = &wanted->volume;
+    if (had->parity && !has->parity) return "--parity";
+    if (had->no_snapshots && !has->no_snapshots) return "--no-snapshots";
+    if (had->write_mode && had->write_mode != has->write_mode) return "its setting for writeback";
+    return has->no_snapshots && scheduled_in(wanted) ? "a schedule of snapshots" : NULL;
+}
+
+const char *backup__settings_lack(const struct fs_volume_settings *settings, const struct fs_volume_settings *wanted)
+{
+    struct fs_volume_settings copy = *settings;
+    const char *added = backup__settings_add(&copy, wanted);
+    return added ? added : lacks_fixed(settings, wanted);
+}
+
+int backup__start_schedule(struct backup_job *job, uint64_t id, const struct fs_volume_settings *settings)
+{
+    const struct kv_op op = {
+        .code = KV_VSNAP_SCHEDULE, .ino = id, .data = slice_of(settings->schedule, sizeof settings->schedule)};
+    const int err = scheduled_in(settings) ? backup__call(job, &op, &(struct kv_reply){0}) : 0;
+    if (err)
+        backup_fail(job, err, "cannot give a restored volume its schedule of snapshots: %s",
+                    err == -EMLINK || err == -ENFILE ? "there would be too many" : err_text(err));
+    return job->err;
+}
+
+/* ---- places ---- */
+
+/* Below LEVEL_0_13, the settings of a volume take several queries, and only its root tells them. */
+static bool read_old_settings(struct backup_job *job, uint64_t ino, struct fs_volume_settings *out)
+{
+    struct backup__request request = {0};
+    struct backup__member member = {.attr.ino = ino};
+    struct kv_volume entry = {0};
+    backup__start(job, &request, &(struct kv_op){.code = KV_VOLUME_LIST, .ino = ino - 1, .flags = KV_VOLUME_THIS_ONE});
+    const int err = backup__finish(job, &request);
+    struct reader in = reader_of(request.reply.data);
+    const bool found = !err && kv_volume_next(&in, &entry) && entry.volume.id == ino;
+    if (found) {
+        backup__member_add_xattr(&member, slice_str(KV_SNAPSHOT_VOLUME_XATTR), slice_str(""));
+        backup__quotas_describe(job, &member);
+        backup__member_settings(&member, out);
+        out->volume = entry.volume;
+        backup__start(job, &request,
+                      &(struct kv_op){.code = KV_GETXATTR, .ino = ino, .name = slice_str(KV_EXCLUSIVE_XATTR)});
+        out->volume.exclusive = backup__finish(job, &request) >= 0;
+    }
+    backup__member_free(&member);
+    buf_free(&request.data);
+    return found;
+}
+
+struct backup__place backup__place_of(struct backup_job *job, struct slice key)
+{
+    struct backup__place place = {.at = {.ino = FS_ROOT_INO, .mode = S_IFDIR}};
+    for (struct slice rest = key; rest.n;) {
+        struct kv_reply reply;
+        const struct slice name = kv_path_next(&rest);
+        if (backup__call(job, &(struct kv_op){.code = KV_LOOKUP, .ino = place.at.ino, .name = name}, &reply)) break;
+        place.at = reply.attr;
+        place.length = (size_t)(name.p + name.n - key.p);
+        if (!has_level(job) && !place.around.volume.id) read_old_settings(job, place.at.ino, &place.around);
+    }
+    if (has_level(job) && place.length) backup__settings_of(job, place.at.ino, &place.around);
+    place.exists = place.length == key.n;
+    place.is_volume = place.exists && place.around.volume.id == place.at.ino;
+    return place;
+}
+
+/* ---- verdicts ---- */
+
+const char *backup__volumes_obstacle(int err)
+{
+    switch (err) {
+    case -EXDEV:
+        return "volumes do not nest; choose a place outside volumes";
+    case -EACCES:
+        return "that needs an identity with the role admin";
+    case -EMLINK:
+        return "the cluster would have too many volumes; delete some";
+    case -ENOTEMPTY:
+        return "a plain directory with files is in its place; rename that";
+    default:
+        return NULL;
+    }
+}
+
+int backup__fit_refuse(const struct backup__fit *fit, struct slice key, const char *format, ...)
+{
+    char cause[BACKUP_MESSAGE_MAX / 4];
+    va_list args;
+    va_start(args, format);
+    vsnprintf(cause, sizeof cause, format, args);
+    va_end(args);
+    return backup_fail(fit->job, -EPERM, "cannot restore '/%.*s' as the volume that it was: %s%s",
+                       (int)min_u64(key.n, 400), key.n ? (const char *)key.p : "", cause,
+                       fit->is_rollback ? "" : ". To restore only its files, add --files-only");
+}
+
+/* The role is checked before the empty name. Any other refusal shows when the job begins. */
+static bool is_admin(struct backup__fit *fit)
+{
+    const struct kv_op trial = {.code = KV_VOLUME_CREATE, .ino = FS_ROOT_INO};
+    if (!fit->knows_role) fit->is_admin = backup__call(fit->job, &trial, &(struct kv_reply){0}) != -EACCES;
+    fit->knows_role = true;
+    return fit->is_admin;
+}
+
+static uint64_t count_volumes(struct backup_job *job)
+{
+    struct backup__request request = {0};
+    struct kv_op op = {.code = KV_VOLUME_LIST};
+    struct kv_volume entry;
+    uint64_t count = 0;
+    for (bool more = true; more && !job->err;) {
+        backup__start(job, &request, &op);
+        more = false;
+        if (backup__finish(job, &request)) break;
+        for (struct reader in = reader_of(request.reply.data); kv_volume_next(&in, &entry); more = true, count++)
+            op.ino = entry.volume.id;
+    }
+    buf_free(&request.data);
+    return count;
+}
+
+/* The result is a lower bound, because the list does not tell the manual snapshots of a volume with a schedule. */
+static uint64_t count_snapshots(struct backup_job *job)
+{
+    struct backup__request request = {0};
+    struct kv_op op = {.code = KV_VSNAP_VOLUMES};
+    struct kv_volume_history history;
+    uint64_t count = 0;
+    for (bool more = has_level(job); more && !job->err;) {
+        backup__start(job, &request, &op);
+        more = false;
+        if (backup__finish(job, &request)) break;
+        for (struct reader in = reader_of(request.reply.data); kv_volume_history_next(&in, &history); more = true) {
+            op.ino = history.volume;
+            count += max_u64(kv_schedule_total(&history.schedule), history.count);
+        }
+    }
+    buf_free(&request.data);
+    return count;
+}
+
+/* A volume of an increment may replace an earlier one, so it does not count. */
+static int admit(struct backup__fit *fit, struct slice key, const struct fs_volume_settings *wanted, bool is_new)
+{
+    struct backup_job *job = fit->job;
+    if (!is_admin(fit)) return backup__fit_refuse(fit, key, "%s", backup__volumes_obstacle(-EACCES));
+    if (!has_level(job) && (wanted->volume.parity || wanted->volume.write_mode || scheduled_in(wanted)))
+        return backup__fit_refuse(fit, key, "its settings need release 0.13.0; upgrade all members");
+    if (job->base_id) return job->err;
+    if (!fit->has_counted) {
+        fit->volumes = count_volumes(job);
+        fit->snapshots = count_snapshots(job);
+        fit->has_counted = true;
+    }
+    fit->volumes += is_new;
+    fit->snapshots += scheduled_in(wanted);
+    if (fit->volumes > FS_VOLUMES_MAX) return backup__fit_refuse(fit, key, "%s", backup__volumes_obstacle(-EMLINK));
+    if (scheduled_in(wanted) && fit->snapshots > KV_SNAPSHOTS_OF_VOLUMES)
+        return backup__fit_refuse(fit, key, "with its schedule, volumes would have too many snapshots; keep fewer");
+    return job->err;
+}
+
+int backup__fit_volume(struct backup__fit *fit, const struct backup__place *place, bool is_below, struct slice key,
+                       const struct fs_volume_settings *wanted)
+{
+    const char *lacked = backup__settings_lack(&place->around, wanted);
+    if (!key.n) return backup__fit_refuse(fit, key, "the cluster's root cannot be one; name a directory with --to");
+    if (!place->around.volume.id) return admit(fit, key, wanted, true);
+    if (is_below) return backup__fit_refuse(fit, key, "%s", backup__volumes_obstacle(-EXDEV));
+    if (!lacked) return fit->job->err;
+    return backup__fit_refuse(fit, key, "the volume around it lacks %s, and %s", lacked,
+                              backup__volumes_obstacle(-EXDEV));
+}
+
+int backup__fit_existing(struct backup__fit *fit, const struct backup__place *place, struct slice key,
+                         const struct fs_volume_settings *wanted)
+{
+    struct fs_volume_settings result = place->around;
+    const char *fixed = lacks_fixed(&result, wanted);
+    check(place->is_volume);
+    if (fixed)
+        return backup__fit_refuse(
+            fit, key, "the empty volume there cannot get %s; remove it with `quorumfs volume delete`", fixed);
+    if (!backup__settings_add(&result, wanted)) return fit->job->err;
+    if (scheduled_in(&place->around)) memset(result.schedule, 0, sizeof result.schedule); /* It has been counted. */
+    return admit(fit, key, &result, false);
+}
+
+int backup__fit_quotas(struct backup__fit *fit)
+{
+    if (is_admin(fit)) return fit->job->err;
+    return backup_fail(fit->job, -EPERM,
+                       "cannot restore the quotas of users and groups: %s. To restore only the files, add --files-only",
+                       backup__volumes_obstacle(-EACCES));
+}
