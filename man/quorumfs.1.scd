@@ -722,7 +722,7 @@ permissions or attributes, and warns of omitted volumes.
 
 	The command restores nothing into a directory whose owner is now neither its owner in the snapshot nor the
 	caller, and then exits with 1; use *--to*. It also leaves out an entry that would become visible to more users
-	than in the snapshot.
+	than in the snapshot, and *--to* refuses to reopen one that has been closed since.
 
 	The command reads the files that it restores, names those that have lost data, and then exits with 1. For a single file
 	without *--from*, it takes the newest readable version. *--no-verify* omits the reading.

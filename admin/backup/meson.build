@@ -40,6 +40,7 @@ backup_sources = files(
   'undelete/mounted_links.c',
   'undelete/mounted_tasks.c',
   'undelete/plan.c',
+  'undelete/reopened.c',
   'undelete/replace.c',
   'undelete/survivors.c',
   'undelete/undelete.c',

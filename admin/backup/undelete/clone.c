@@ -15,6 +15,7 @@
 
 #include "admin/backup/undelete/copied_volumes.h"
 #include "admin/backup/undelete/copier.h"
+#include "admin/backup/undelete/reopened.h"
 #include "base/format.h"
 #include "kv/exclusive.h"
 #include "kv/proto/volume_snapshots.h"
@@ -386,6 +387,9 @@ static int check_snapshot(struct backup_job *job, const struct backup_clone *clo
                     "one, or copy it as it is with `quorumfs undelete --to`",
                     (int)name.n, (const char *)name.p, clone->source);
     backup__member_free(&root);
+    job->snapshot = clone->from;
+    if (!job->err) backup__check_reopened(job, clone->source, clone->target);
+    job->snapshot = NULL;
     return job->err;
 }
 

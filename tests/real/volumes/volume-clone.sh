@@ -54,6 +54,19 @@ refute test -e "$M/shared/inner"
 q undelete --files-only --from before-upgrade --to /shared/inner /db
 is_copy "$M/db-old" "$M/shared/inner"
 
+say "no copy opens a file that has been closed since"
+chmod go= "$M/db/link"
+expect 1 "'/db/link' has been closed.*mkdir -m 700" q volume clone /db /reopened --from before-upgrade
+expect 1 "'/db/link' has been closed.*mkdir -m 700" q undelete --from before-upgrade --to /reopened /db
+refute test -e "$M/reopened"
+chmod 644 "$M/db/link"
+setfacl -m u:4321:- "$M/db/link"
+expect 1 "'/db/link' has been closed" q volume clone /db /reopened --from before-upgrade
+mkdir -m 700 "$M/closed"
+q volume clone /db /closed/db --from before-upgrade
+is_copy "$M/db-old" "$M/closed/db"
+setfacl -b "$M/db/link"
+
 say "a refusal leaves nothing"
 q volume create /scratch --no-snapshots
 q volume create /private/secrets

@@ -1050,6 +1050,54 @@ static void undelete_fills_no_directory_of_another_owner(void **state)
     end_world();
 }
 
+enum closing { FILE_MODE, GROUP_ONLY, INNER_DIRECTORY, TOP, NEW_OWNER, NAMESAKE, MOVE, CLOSINGS };
+
+static void close_file(enum closing how)
+{
+    const uint64_t sub = ino_of("above/t/sub"), file = ino_of("above/t/sub/b");
+    if (how == FILE_MODE || how == GROUP_ONLY) set_mode("above/t/sub/b", 0600);
+    if (how == INNER_DIRECTORY || how == TOP) set_mode(how == TOP ? "above" : "above/t/sub", 0700);
+    if (how == NEW_OWNER)
+        change((struct kv_op){.code = KV_SETATTR, .ino = file, .flags = FS_SET_UID, .uid = OWNER + 1});
+    if (how == NAMESAKE) {
+        make(ino_of("above/t"), "new", S_IFREG | 0600);
+        change((struct kv_op){.code = KV_RENAME,
+                              .ino = ino_of("above/t"),
+                              .name = slice_str("new"),
+                              .ino2 = sub,
+                              .name2 = slice_str("b")});
+    }
+    if (how == MOVE) {
+        const uint64_t safe = make(ino_of("above"), "safe", S_IFDIR | 0700);
+        change((struct kv_op){
+            .code = KV_RENAME, .ino = sub, .name = slice_str("b"), .ino2 = safe, .name2 = slice_str("b")});
+    }
+}
+
+static void a_copy_reopens_no_file(void **state)
+{
+    for (enum closing how = FILE_MODE; how < CLOSINGS; how++) {
+        start_with_volume(1);
+        set_mode("above", 0755);
+        change(
+            (struct kv_op){.code = KV_VOLUME_SET, .ino = ino_of("above"), .flags = KV_VOLUME_BYTES | KV_VOLUME_FILES});
+        set_mode("above/t/sub/b", how == NEW_OWNER ? 0600 : how == GROUP_ONLY ? 0640 : 0644);
+        const struct fs_snapshot snapshot = take_snapshot();
+        fill(ino_of("above/t/a"), 'x');
+        remove_entry(ino_of("above/t"), "linked", KV_UNLINK);
+        undelete_to(&snapshot, "/above", "/harmless", NULL);
+        close_file(how);
+        undelete_to(&snapshot, "/above", "/copy", "has been closed");
+        undelete_to(&snapshot, "/above/t/sub/b", "/harmless/b", "has been closed");
+        assert_int_equal(work_on_volume(CLONE, &snapshot, "/copy", 0), -EPERM);
+        assert_false(exists("copy") || exists(DRAFT) || exists("harmless/b"));
+        change(
+            (struct kv_op){.code = KV_MKNOD, .ino = FS_ROOT_INO, .name = slice_str("private"), .mode = S_IFDIR | 0700});
+        assert_int_equal(work_on_volume(CLONE, &snapshot, "/private/copy", 0), 0);
+        end_world();
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1076,6 +1124,7 @@ int main(void)
         cmocka_unit_test(a_restore_into_a_part_leaves_the_mark_of_another),
         cmocka_unit_test(undelete_shows_no_entry_to_more_users),
         cmocka_unit_test(undelete_fills_no_directory_of_another_owner),
+        cmocka_unit_test(a_copy_reopens_no_file),
     };
     if (getenv("QFS_ONLY")) cmocka_set_test_filter(getenv("QFS_ONLY"));
     return cmocka_run_group_tests(tests, NULL, NULL);
