@@ -1,6 +1,7 @@
 # shellcheck shell=sh
-# floor.sh - keeps an installer from cutting off programs that the new release would refuse. It asks the installed program,
-# and needs no other file, because the Debian package runs it before it unpacks any.
+# floor.sh - keeps an installer from cutting off programs that the new release would refuse, and names the other breaks that
+# apply to this machine. It asks the installed program, and needs no other file, because the Debian package runs it before it
+# unpacks any.
 
 floor=0.12.0 # LEVEL_FLOOR of base/level.h
 
@@ -71,14 +72,105 @@ END
     exit 1
 }
 
-# check_floor PROGRAM exits with an explanation if replacing that program would cut something off.
+# The NFS server lists its active exports in etab. A path there has octal escapes, where findmnt prints hexadecimal ones.
+exported_mounts() {
+    findmnt --raw --noheadings --types fuse.quorumfs --output TARGET | while read -r escaped; do
+        point=$(env printf %b "$escaped")
+        cut -f1 /var/lib/nfs/etab 2>/dev/null | sed 's/\\/\\0/g' | while read -r export; do
+            case $(env printf %b "$export")/ in "$point"/*) printf '%s\n' "$point" ;; esac
+        done
+    done | sort -u
+}
+
+check_exports() {
+    exported=$(exported_mounts)
+    [ -n "$exported" ] && [ "$(cat /proc/sys/fs/leases-enable 2>/dev/null)" = 1 ] || return 0
+    cat >&2 <<END
+quorumfs: nothing was changed, because the new release would refuse this machine's NFS export of
+$(printf '%s\n' "$exported" | sed 's/^/  - /')
+Its clients can read old data while the kernel's leases are on. Run "sysctl fs.leases-enable=0", add that setting to
+/etc/sysctl.d, restart the NFS server, and repeat this installation. SHARING.md has the details.
+END
+    exit 1
+}
+
+# ---- breaks that need no step before the installation ----
+
+# These print a command in each line: the ones that run here outside containers, and those of units, cron jobs and scripts.
+running_commands() {
+    for process in /proc/[0-9]*; do
+        # shellcheck disable=SC3013 # Every sh of Linux has -ef.
+        if [ ! "$process/exe" -ef "$installed" ] || [ ! "$process/ns/net" -ef /proc/self/ns/net ]; then continue; fi
+        # The environment can take the place of a node's options.
+        if grep -qzE '^QUORUMFS_(IDENTITY=.|PLAINTEXT=1$)' "$process/environ"; then printf '%s ' --identity; fi
+        tr '\0\n' '  ' <"$process/cmdline" | sed 's/^[^ ]*/quorumfs/'
+        echo
+    done 2>/dev/null
+}
+configured_commands() {
+    timeout 20 grep -RhIsE -D skip '^[^#]*quorumfs' /etc/systemd/system /etc/cron* /var/spool/cron /usr/local/bin /usr/local/sbin \
+        /etc/fstab || true
+}
+
+uses() { printf '%s\n' "$running" "$configured" | grep -qE "$1"; }
+runs_open_node() {
+    printf '%s\n' "$running" | grep 'quorumfs node ' | grep -qvE -e '--(identity|plaintext|config)|--listen[ =]unix:'
+}
+item() { printf '%s\n' "$*" | fold -sw 112 | sed 's/ $//; 1s/^/  - /; 1!s/^/    /'; }
+
+breaks() {
+    running=$(running_commands) configured=$(configured_commands)
+    if runs_open_node; then
+        item "A node that was started by hand has no identity. To start it again, give it --identity or --plaintext."
+    fi
+    if uses 'quorumfs volume-plugin'; then
+        item "New Docker and Podman volumes are exclusive. Give exclusive=false to one that hosts share, and to every new one" \
+            "until all members are upgraded. Podman needs volume_plugin_timeout. Only root can enter the volumes' directory."
+    fi
+    if uses 'quorumfs volume-plugin|quorumfs.*[[:space:],o]exclusive\b'; then
+        item "Other mounts get EROFS in a volume that has an exclusive mount. Change its files through that mount."
+    fi
+    if uses 'quorumfs provisioner'; then
+        item "New ReadWriteOnce claims are tied to one node. They stay pending until you apply provisioner-rbac.yaml again," \
+            "and run \"kubectl delete storageclass quorumfs\". Give your own classes the mode WaitForFirstConsumer."
+    fi
+    if uses 'quorumfs kv serve'; then
+        item "The gateway closes its volume to other users. Give it a group or an ACL if they read its files."
+    fi
+    if uses 'quorumfs kv .*\b(put|cas|txn) '; then
+        item "kv put, cas and txn replace the file. Add --in-place if a program keeps that file open."
+    fi
+    if uses 'quorumfs kv .*\bwatch '; then item "kv watch needs a prefix that starts at the top of the mount."; fi
+    if uses 'quorumfs (backup|restore|undelete) '; then
+        item "backup, restore and undelete exit with 7 if the schedule omitted a volume. Use a manual snapshot, or --path." \
+            "backup does not replace a file that is no archive. To get a volume as a plain directory, add --files-only."
+    fi
+    if uses 'quorumfs mr '; then
+        item "Jobs fail where they warned, and sort named keys by value. Try each scheduled job once, and upgrade all of its" \
+            "hosts together."
+    fi
+    if [ -e /etc/quorumfs/tls/standby ] || uses 'quorumfs standby '; then
+        item "standby promote needs --force unless the source confirms the copy. Upgrade a standby before you promote it."
+    fi
+}
+
+name_breaks() {
+    found=$(breaks)
+    [ -z "$found" ] || cat >&2 <<END
+quorumfs: these changes of the new release concern this machine:
+$found
+The entries marked "Upgrade" in the changelog have the details.
+END
+}
+
+# check_floor PROGRAM exits with an explanation if replacing that program would cut something off. Otherwise it names the breaks.
 check_floor() {
     installed=$1
     release=$("$installed" --version 2>/dev/null | cut -d' ' -f2)
     # A later release refuses them already.
     if [ -z "$release" ] || precedes "${floor%.*}" "${release%.*}"; then return; fi
     found=$(old_programs)
-    [ -n "$found" ] || { check_plaintext; return; }
+    [ -n "$found" ] || { check_plaintext; check_exports; name_breaks; return; }
     cat >&2 <<END
 quorumfs: nothing was changed, because the new release works only with programs and clusters of $floor or later, and
 $(printf '%s\n' "$found" | sed 's/^/  - /')
