@@ -21,8 +21,8 @@ sort. With only *--where* or *--columns*, it copies the selected rows in their o
 # TABLE OPTIONS
 
 *--header*
-	Treat the first record of each file as a header, and also each row that equals it. A row with its names in another
-	order or case fails the job. Commands receive the header at the start of every split, and applications never do.
+	Treat the first record of each file as a header, and also each row that equals it. A row with its names fails the
+	job if their order or case differs, or all are numbers. Commands get the header with every split, and applications never.
 
 *--columns* _LIST_
 	Give a built-in mapper only these columns, by name or number.

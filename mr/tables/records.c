@@ -6,6 +6,7 @@
 #include "mr/input/diagnose.h"
 #include "mr/input/scan.h"
 #include "mr/tables/columns.h"
+#include "mr/tables/number.h"
 #include "mr/tables/query.h"
 #include "mr/util.h"
 
@@ -65,7 +66,16 @@ static size_t checksum_of(struct dialect d, struct slice record)
 
 enum likeness { OTHER_ROW, SAME_HEADER, SAME_NAMES };
 
-/* A single name in another case may well be data. */
+static bool has_only_numbers(struct dialect d, struct slice header)
+{
+    struct buf space = {0};
+    bool more = true, is_number = true;
+    while (more && is_number) is_number = mr__is_number(mr__fields_take(d, &header, &more, &space));
+    buf_free(&space);
+    return is_number;
+}
+
+/* A single name in another case may well be data, and so may the very row 0,1 below the header 0,1. */
 static enum likeness compare_with_header(const struct mr_records *r, struct slice record)
 {
     const struct format *f = mr__split_format(r->in);
@@ -79,7 +89,7 @@ static enum likeness compare_with_header(const struct mr_records *r, struct slic
     }
     enum likeness likeness = OTHER_ROW;
     if (mr__headers_equal(d, header, record))
-        likeness = SAME_HEADER;
+        likeness = has_only_numbers(d, header) ? SAME_NAMES : SAME_HEADER;
     else if (mr__fields_filled(d, header) > 1 && mr__headers_share_names(d, header, record))
         likeness = SAME_NAMES;
     buf_free(&squeezed);
@@ -130,8 +140,8 @@ static int skip_joint(struct mr_records *r)
     if (compare_with_header(r, header.text) == SAME_NAMES) {
         mr__split_locate(r->in, r->path, r->at, &r->failure);
         buf_printf(&r->failure,
-                   ": '%s' has the names of the header in another order or case; give the tables as separate files "
-                   "and name their columns, or rename a column if this row is data",
+                   ": '%s' has the names of the header, and may start another table; give the tables as separate "
+                   "files and name their columns, or rename a column if this row is data",
                    text_show(header.text).text);
         return r->error = -EINVAL;
     }

@@ -55,6 +55,12 @@ class Tables(JobCase):
         write("in", "id\nID\n")
         self.assertEqual(self.job(*CSV, "--by=id"), b"ID\t1\n")
 
+    def test_a_row_that_equals_a_header_of_numbers_may_be_data(self):
+        write("in", "0,1\n1,1\n0,1\n0,0\n")
+        self.refused("line 3.* has the names of the header.*rename a column", *CSV, "--by=0")
+        write("in", "0,b\n1,1\n0,1\n0,b\n0,0\n")
+        self.assertEqual(self.job(*CSV, "--by=0"), b"0\t2\n1\t1\n")
+
     def test_a_space_may_precede_the_quotes_of_a_name_or_number(self):
         write("in", '"town", "units"\n"a", "10"\n"b", "9"\n"a", 11\n')
         for job in TOTAL, SUM:

@@ -64,7 +64,8 @@ static void expect_counts(const char *table, int status, const char *report)
 
 static void a_doubtful_table_keeps_the_report(void **state)
 {
-    static const char *const tables[] = {"", "k,v\na,1,2\n", "k,v\na,1\nTotal,1\n", "k,v\n\xe9,1\n", "k,v\nv,k\n1,a\n"};
+    static const char *const tables[] = {
+        "", "k,v\na,1,2\n", "k,v\na,1\nTotal,1\n", "k,v\n\xe9,1\n", "k,v\nv,k\n1,a\n", "1,2\n1,2\n2,2\n"};
     expect_counts("k,v\na,1\nk,v\n a ,2\n", 0, "a\t2\n");
     for (size_t i = 0; i < sizeof tables / sizeof *tables; i++) expect_counts(tables[i], 1, "a\t2\n");
 }
