@@ -120,6 +120,7 @@ mr_sources = files(
   'sched/queue.c',
   'sched/sched.c',
   'sched/shares.c',
+  'shuffle/buckets.c',
   'shuffle/collect.c',
   'shuffle/merge.c',
   'shuffle/order.c',

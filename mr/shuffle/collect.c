@@ -1,7 +1,7 @@
 /* collect.c - a map task's pairs on their way to its run file (collect.h).
  *
- * Pairs go into an arena with an entry each, or, under a fold, into the hash table and from there into the arena when
- * it is time to sort. At the budget, and at the end, the entries are sorted by (partition, key, emission), combined if
+ * Pairs go into the buckets (buckets.h), or, under a fold, into the hash table and from there into the buckets when
+ * it is time to sort. At the budget, and at the end, the buckets are sorted by (partition, key, emission), combined if
  * the job says so, and written: straight to the task's file if nothing was spilled before, else to a spill of its own;
  * the spills are then merged partition by partition. What a combiner emits is gathered and sorted again by a second
  * collector, so a combiner may emit any keys in any order.
@@ -17,9 +17,9 @@
 #include "io/io.h"
 #include "mr/decimal.h"
 #include "mr/shuffle/arena.h"
+#include "mr/shuffle/buckets.h"
 #include "mr/shuffle/order.h"
 #include "mr/shuffle/shuffle.h"
-#include "mr/shuffle/sort.h"
 #include "mr/shuffle/table.h"
 #include "mr/tables/query.h"
 #include "mr/util.h"
@@ -44,9 +44,9 @@ struct collect {
     int err;
     struct buf what;
     uint64_t pairs;
-    struct arena arena;
-    struct sort_entry *entries;
-    size_t entries_n, entries_cap;
+    struct arena arena; /* for the tables */
+    struct mr_buckets *buckets;
+    size_t entries_n; /* in the buckets */
     struct table *table;  /* under a fold */
     struct table *tags;   /* under MR_FOLD_DISTINCT: a number for each value, */
     struct buf values;    /* and a struct slice for each number less 1 */
@@ -72,6 +72,13 @@ static struct cutoff *cutoff_new(const struct collect_options *o)
     return cutoff;
 }
 
+/* --limit counts across all pairs. Below this budget, the unused ends of many buckets would matter. */
+static struct mr_buckets *buckets_new(const struct collect_options *o)
+{
+    const uint64_t memory_min = 16UL * MIB;
+    return mr__buckets_new(!o->format->order.map_only && mr__limit(o->format) == UINT64_MAX && o->memory >= memory_min);
+}
+
 struct collect *mr__collect_new(const struct collect_options *o)
 {
     struct collect *c = xcalloc(1, sizeof *c);
@@ -80,6 +87,7 @@ struct collect *mr__collect_new(const struct collect_options *o)
     if (o->memory >= 2 * KEPT_BYTES) io_retain_heap(KEPT_BYTES / 4, KEPT_BYTES);
     c->sums_runs = o->fold == MR_FOLD_SUM && o->format->sums && !o->format->sort_values && !wraps(c);
     c->cutoff = cutoff_new(o);
+    c->buckets = buckets_new(o);
     c->wrapper.collator.forms.account = o->account;
     if (o->combine) c->o.memory /= 2; /* what it makes is gathered beside what it takes */
     if (o->fold != MR_FOLD_NONE) c->table = mr__table_new(&c->arena);
@@ -102,7 +110,7 @@ void mr__collect_free(struct collect *c)
     mr__table_free(c->table);
     mr__table_free(c->tags);
     buf_free(&c->values);
-    free(c->entries);
+    mr__buckets_free(c->buckets);
     mr__arena_clear(&c->arena);
     buf_free(&c->what);
     free(c);
@@ -183,11 +191,8 @@ static void add_entry(struct collect *c, struct slice key, struct slice value)
     struct slice routed = wraps(c) ? mr__order_wrap(&c->wrapper, c->o.format, &key, &value) : key;
     if (wraps(c) && (is_unsortable(c) || too_large(c, key, value.n, true))) return;
     if (c->cutoff && is_cut_off(c, key)) return;
-    uint8_t *p = arena_take(&c->arena, 8 + key.n + value.n);
-    record_store(p, key, value);
-    array_reserve(c->entries, c->entries_n, c->entries_cap, 1024);
     uint32_t part = c->o.format->order.map_only ? c->o.only_part : mr__format_part(c->o.format, c->o.parts, routed);
-    c->entries[c->entries_n] = (struct sort_entry){key_prefix(key), p, part, (uint32_t)c->entries_n};
+    mr__buckets_add(c->buckets, part, key, value);
     c->entries_n++;
 }
 
@@ -196,7 +201,7 @@ static uint64_t used(const struct collect *c)
     /* A table's rows become entries before they are written: it may fill half of the memory. */
     uint64_t tables = c->table ? 2 * mr__table_bytes(c->table) : 0;
     if (c->tags) tables += mr__table_bytes(c->tags) + c->values.cap;
-    return c->arena.bytes + c->entries_cap * sizeof *c->entries + tables;
+    return c->arena.bytes + mr__buckets_bytes(c->buckets) + tables;
 }
 
 static void spill(struct collect *c);
@@ -364,10 +369,10 @@ static void table_to_entries(struct collect *c)
 
 static void forget_all(struct collect *c)
 {
-    free(c->entries);
+    mr__buckets_free(c->buckets);
+    c->buckets = buckets_new(&c->o);
     buf_free(&c->values);
-    c->entries = NULL;
-    c->entries_n = c->entries_cap = c->last = 0;
+    c->entries_n = c->last = 0;
     mr__arena_clear(&c->arena);
     if (c->table) mr__table_clear(c->table);
     if (c->tags) mr__table_clear(c->tags);
@@ -401,18 +406,42 @@ static void sort_values(struct sort_entry *v, size_t n)
     }
 }
 
+/* Keeps the sorted entries that can be among the first of --limit. */
+static void apply_limit(const struct format *f, struct mr_bucket *b)
+{
+    uint64_t limit = mr__limit(f);
+    size_t kept = 0;
+    if (b->count <= limit) return;
+    bool unique = mr__flag_is_set(f, "unique");
+    for (size_t i = 0; i < b->count && kept < limit; i++)
+        if (!unique || !kept || !same_key(&b->entries[kept - 1], &b->entries[i])) b->entries[kept++] = b->entries[i];
+    b->count = kept;
+}
+
+/* Takes the next bucket, and sorts it. */
+static bool next_bucket(const struct collect *c, struct mr_bucket *b)
+{
+    if (!mr__buckets_next(c->buckets, b)) return false;
+    if (!c->o.format->order.map_only) mr__sort(b->entries, b->count, b->shared);
+    if (c->o.format->sort_values) sort_values(b->entries, b->count);
+    apply_limit(c->o.format, b);
+    return true;
+}
+
 /* The entries of all partitions as one stream for the combiner. */
 struct entries_stream {
     struct sorted sorted;
     const struct collect *c;
+    struct mr_bucket bucket;
     size_t at;
 };
 
 static bool entries_next(struct sorted *s, struct slice *key, struct slice *value)
 {
     struct entries_stream *e = container_of(s, struct entries_stream, sorted);
-    if (e->at == e->c->entries_n) return false;
-    sort_record(&e->c->entries[e->at++], key, value);
+    for (; e->at == e->bucket.count; e->at = 0)
+        if (!next_bucket(e->c, &e->bucket)) return false;
+    sort_record(&e->bucket.entries[e->at++], key, value);
     return true;
 }
 
@@ -472,71 +501,55 @@ static size_t write_sum(struct run_writer *w, const struct sort_entry *v, size_t
     return max_u64(count, 1);
 }
 
-/* Keeps the sorted entries that can be among the first of --limit. */
-static void apply_limit(struct collect *c)
-{
-    uint64_t limit = mr__limit(c->o.format);
-    bool unique = mr__flag_is_set(c->o.format, "unique");
-    size_t kept = 0;
-    if (c->entries_n <= limit) return;
-    for (size_t i = 0; i < c->entries_n && kept < limit; i++)
-        if (!unique || !kept || !same_key(&c->entries[kept - 1], &c->entries[i])) c->entries[kept++] = c->entries[i];
-    c->entries_n = kept;
-}
-
-static void sort_and_limit(struct collect *c)
-{
-    if (!c->o.format->order.map_only) mr__sort(c->entries, c->entries_n);
-    if (c->o.format->sort_values) sort_values(c->entries, c->entries_n);
-    apply_limit(c);
-}
-
-/* Moves the entries within --limit to a new arena. */
+/* Moves the pairs within --limit to new buckets. */
 static void prune(struct collect *c)
 {
-    struct arena old = c->arena;
+    struct mr_buckets *kept = buckets_new(&c->o);
+    struct mr_bucket b = {0};
     struct slice key = {0}, value;
-    sort_and_limit(c);
-    c->arena = (struct arena){0};
-    for (uint32_t i = 0; i < c->entries_n; i++) {
-        sort_record(&c->entries[i], &key, &value);
-        uint8_t *p = arena_take(&c->arena, 8 + key.n + value.n);
-        record_store(p, key, value);
-        c->entries[i].record = p;
-        c->entries[i].seq = i;
+    next_bucket(c, &b);
+    for (size_t i = 0; i < b.count; i++) {
+        sort_record(&b.entries[i], &key, &value);
+        mr__buckets_add(kept, b.entries[i].part, key, value);
     }
+    c->entries_n = b.count;
     if (c->entries_n == mr__limit(c->o.format)) {
         c->cutoff->is_known = true;
         buf_clear(&c->cutoff->key);
         put_bytes(&c->cutoff->key, key);
     }
-    mr__arena_clear(&old);
+    mr__buckets_free(c->buckets);
+    c->buckets = kept;
+}
+
+static void write_bucket(const struct collect *c, const struct sort_entry *v, size_t n, struct run_writer *w)
+{
+    struct slice key, value;
+    for (size_t i = 0; i < n; i++) {
+        /* In this order the records lie all over the bucket, which may be large. */
+        const uint8_t *later = v[min_u64(i + AHEAD, n - 1)].record;
+        __builtin_prefetch(later);
+        __builtin_prefetch(later + LINE_BYTES - 1);
+        if (c->sums_runs && i + 1 < n && same_key(&v[i], &v[i + 1])) {
+            i += write_sum(w, &v[i], n - i) - 1;
+            continue;
+        }
+        sort_record(&v[i], &key, &value);
+        mr__run_add(w, v[i].part, key, value);
+    }
 }
 
 static int write_entries(struct collect *c, const char *path, uint64_t *digest, uint64_t *pairs)
 {
     struct run_writer *w;
-    struct slice key, value;
     int rc;
 
     if ((rc = settle(c)) < 0) return rc;
     table_to_entries(c);
     if (c->err) return c->err;
-    sort_and_limit(c);
     if (c->o.combine && c->entries_n) return write_combined(c, path, digest, pairs);
     if ((rc = mr__run_create(path, c->o.parts, &w)) < 0) return rc;
-    for (size_t i = 0; i < c->entries_n; i++) {
-        /* In this order the records lie all over the memory. */
-        const uint8_t *later = c->entries[min_u64(i + AHEAD, c->entries_n - 1)].record;
-        __builtin_prefetch(later);
-        __builtin_prefetch(later + LINE_BYTES - 1);
-        if (c->sums_runs && i + 1 < c->entries_n && same_key(&c->entries[i], &c->entries[i + 1])) {
-            i += write_sum(w, &c->entries[i], c->entries_n - i) - 1;
-            continue;
-        }
-        sort_record(&c->entries[i], &key, &value);
-        mr__run_add(w, c->entries[i].part, key, value);
-    }
+    for (struct mr_bucket b; next_bucket(c, &b);) write_bucket(c, b.entries, b.count, w);
     return mr__run_finish(w, digest, pairs);
 }
 

@@ -181,12 +181,12 @@ static void sort_keys(struct sort_entry *v, size_t n, size_t depth)
     }
 }
 
-void mr__sort(struct sort_entry *v, size_t n)
+void mr__sort(struct sort_entry *v, size_t n, size_t shared)
 {
     check(n <= UINT32_MAX);
     radix_sort(v, n, BY_PART);
     for (size_t start = 0, end; start < n; start = end) {
         for (end = start + 1; end < n && v[end].part == v[start].part;) end++;
-        sort_keys(v + start, end - start, 0);
+        sort_keys(v + start, end - start, shared);
     }
 }

@@ -5,7 +5,7 @@
 #include "base/base.h"
 
 struct sort_entry {
-    uint64_t prefix;                   /* key_prefix() of the key */
+    uint64_t prefix;                   /* key_prefix() of the key, after the shared bytes */
     const uint8_t *record;             /* u32 key length, u32 value length, key, value */
     uint32_t part, seq;
 };
@@ -17,6 +17,7 @@ static inline void sort_record(const struct sort_entry *e, struct slice *key, st
     *value = slice_of(e->record + 8 + key_n, value_n);
 }
 
-void mr__sort(struct sort_entry *v, size_t n);
+/* The keys agree in their first `shared` bytes, where a shorter key counts as padded with zeros. */
+void mr__sort(struct sort_entry *v, size_t n, size_t shared);
 
 #endif

@@ -1,6 +1,6 @@
 /* Sorting entries: against qsort() on keys of few letters (long common beginnings, zeros), on sorted, reversed and
  * adversarial orders; and the two functions that place a key. */
-#include "mr/shuffle/sort.h"
+#include "mr/shuffle/buckets.h"
 #include "mr/shuffle/sorted.h"
 #include "tests/unit/mr/test_mr.h"
 
@@ -29,7 +29,7 @@ static void check_sorted(struct sort_entry *v, size_t n)
     struct sort_entry *want = xmalloc((n + 1) * sizeof *want);
     memcpy(want, v, n * sizeof *v);
     if (n) qsort(want, n, sizeof *want, by_all);
-    mr__sort(v, n);
+    mr__sort(v, n, 0);
     assert_memory_equal(v, want, n * sizeof *v);
     free(want);
 }
@@ -67,7 +67,7 @@ static void organ_pipes(void **state)
     struct sort_entry *v = xmalloc(n * sizeof *v);
     static const uint8_t record[8];
     for (size_t i = 0; i < n; i++) v[i] = (struct sort_entry){i < n / 2 ? i : n - i, record, 0, (uint32_t)i};
-    mr__sort(v, n);
+    mr__sort(v, n, 0);
     for (size_t i = 1; i < n; i++)
         assert_true(v[i - 1].prefix < v[i].prefix || (v[i - 1].prefix == v[i].prefix && v[i - 1].seq < v[i].seq));
     free(v);
@@ -94,6 +94,40 @@ static void scattered_bits(void **state)
     }
 }
 
+/* The keys share leading bytes, have zeros at their ends, or rise so that the sample misleads. */
+static void buckets_continue_each_other(void **state)
+{
+    struct prng r;
+    prng_seed(&r, 5);
+    for (size_t round = 0; round < 8; round++) {
+        const uint32_t pairs = 20000;
+        struct mr_buckets *buckets = mr__buckets_new(true);
+        struct sort_entry last = {0};
+        size_t count = 0, filled = 0;
+        for (uint32_t i = 0; i < pairs; i++) {
+            uint8_t key[32] = {0}, value[5000];
+            size_t length = round + prng_below(&r, 12);
+            for (size_t k = round; k < length; k++) key[k] = (uint8_t)"\0ab\xff"[prng_below(&r, round % 2 ? 2 : 4)];
+            if (round == 6) store_be32(key, i);
+            store_u32(value, i);
+            mr__buckets_add(buckets, (uint32_t)prng_below(&r, 1 + round % 3), slice_of(key, length),
+                            slice_of(value, i % 500 ? sizeof i : sizeof value));
+        }
+        for (struct mr_bucket b; mr__buckets_next(buckets, &b); filled++) {
+            mr__sort(b.entries, b.count, b.shared);
+            for (struct sort_entry *e = b.entries; e < b.entries + b.count; last = *e++) {
+                struct slice key, value;
+                sort_record(e, &key, &value);
+                e->seq = load_u32(value.p);
+                assert_true(count++ == 0 || by_all(&last, e) < 0);
+            }
+        }
+        assert_int_equal(count, pairs);
+        assert_true(filled > 10);
+        mr__buckets_free(buckets);
+    }
+}
+
 static void places(void **state)
 {
     assert_int_equal(key_fnv(slice_str("")), 18652613);
@@ -106,6 +140,7 @@ static void places(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(random_keys), cmocka_unit_test(organ_pipes),
-                                       cmocka_unit_test(scattered_bits), cmocka_unit_test(places)};
+                                       cmocka_unit_test(scattered_bits), cmocka_unit_test(buckets_continue_each_other),
+                                       cmocka_unit_test(places)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
