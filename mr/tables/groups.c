@@ -1,5 +1,8 @@
 /* groups.c - see groups.h. The groups lie one after the other in a heap. A slot has half of a key's hash and the
- * position of its group. Rows are added in batches, so that they wait for the memory together. */
+ * position of its group. Rows are added in batches, so that they wait for the memory together.
+ *
+ * A large table gains nothing while keys rarely repeat. After such a trial, each row becomes a pair until the next one.
+ */
 #include "mr/tables/groups.h"
 
 #include <stdlib.h>
@@ -12,6 +15,9 @@
 #define BATCH_BYTES  (64UL * KIB)
 #define FIRST_SLOTS  2048U
 #define CACHED_SLOTS 16384U /* A table up to this size needs no prefetching. */
+#define TRIAL_ROWS   30000U
+#define HITS_MIN     (TRIAL_ROWS / 16) /* Fewer suggest millions of keys, which is more than a split has rows. */
+#define PAUSE_ROWS   240000U           /* A table with fewer groups is cheap, and its keys may come in cycles. */
 #define FIRST_HEAP   (256UL * KIB)
 #define MEMORY_MAX   (1024UL * MIB) /* Positions have 32 bits. */
 #define WORD         sizeof(uint64_t)
@@ -38,6 +44,8 @@ struct mr_groups {
     uint64_t memory, allocated;  /* the limit, and what totals hold outside the heap */
     struct slot *slots;
     size_t slots_n, groups_n;
+    size_t trial_rows, trial_groups, pause_rows;
+    struct group *single; /* for a row during a pause */
     uint8_t *heap;
     size_t heap_used, heap_size;
     struct waiting batch[BATCH_ROWS];
@@ -68,6 +76,7 @@ struct mr_groups *mr__groups_new(const struct format *f, uint64_t memory, struct
                             .heap = mr__table_pages_new(FIRST_HEAP),
                             .heap_size = FIRST_HEAP,
                             .terms = xcalloc(BATCH_ROWS * values_n + 1, sizeof *g->terms)};
+    g->single = xmalloc(g->head_bytes);
     buf_reserve(&g->value, 1);
     return g;
 }
@@ -89,26 +98,41 @@ static void put_for_reducer(struct mr_groups *g, struct mr_totals *t)
     }
 }
 
-static void emit_groups(struct mr_groups *g)
+static inline void emit_group(struct mr_groups *g, struct group *group, struct slice key)
 {
     bool summarizes = mr__summarizes(g->format);
+    buf_clear(&g->value);
+    if (summarizes) mr__put_varint(&g->value, group->rows);
+    for (struct mr_totals *t = group->totals; t < group->totals + g->values_n; t++) {
+        if (summarizes)
+            mr__totals_encode(&g->value, t);
+        else
+            put_for_reducer(g, t);
+        if (t->rest) mr__totals_free(t);
+    }
+    mr__collect_pair(g->out, key, buf_slice(&g->value));
+}
+
+static void emit_groups(struct mr_groups *g)
+{
     uint64_t rows = 0;
     for (size_t at = 0; at < g->heap_used;) {
         struct group *group = (struct group *)(g->heap + at);
-        buf_clear(&g->value);
-        if (summarizes) mr__put_varint(&g->value, group->rows);
-        for (struct mr_totals *t = group->totals; t < group->totals + g->values_n; t++) {
-            if (summarizes)
-                mr__totals_encode(&g->value, t);
-            else
-                put_for_reducer(g, t);
-            if (t->rest) mr__totals_free(t);
-        }
-        mr__collect_pair(g->out, slice_of(g->heap + at + g->head_bytes, group->key_bytes), buf_slice(&g->value));
+        emit_group(g, group, slice_of(g->heap + at + g->head_bytes, group->key_bytes));
         rows += group->rows;
         at += g->head_bytes + padded(group->key_bytes);
     }
     mr__collect_recount(g->out, g->groups_n, rows);
+}
+
+static __attribute__((noinline)) void emit_row(struct mr_groups *g, struct slice key)
+{
+    g->single->rows = 1;
+    for (size_t i = 0; i < g->values_n; i++) {
+        g->single->totals[i] = (struct mr_totals){0};
+        mr__totals_add(&g->single->totals[i], g->terms[i]);
+    }
+    emit_group(g, g->single, key);
 }
 
 static void start_over(struct mr_groups *g)
@@ -183,6 +207,7 @@ static inline struct group *group_of(struct mr_groups *g, const struct waiting *
     memcpy(g->heap + slot->key, key, bytes);
     g->heap_used = slot->key + bytes;
     g->groups_n++;
+    g->trial_groups++;
     return group;
 }
 
@@ -231,6 +256,11 @@ static void add_batch(struct mr_groups *g)
         for (size_t i = 0; i < values_n; i++) allocated += mr__totals_add(&group->totals[i], *term++);
     }
     g->allocated += allocated;
+    g->trial_rows += g->batch_n;
+    if (g->trial_rows >= TRIAL_ROWS) {
+        if (g->groups_n > PAUSE_ROWS && g->trial_groups + HITS_MIN > g->trial_rows) g->pause_rows = PAUSE_ROWS;
+        g->trial_rows = g->trial_groups = 0;
+    }
     g->batch_n = 0;
     buf_clear(&g->keys);
 }
@@ -239,6 +269,11 @@ struct mr_term *mr__groups_terms(struct mr_groups *g) { return g->terms + g->bat
 
 struct mr_term *mr__groups_add(struct mr_groups *g, struct slice key)
 {
+    if (g->pause_rows) {
+        g->pause_rows--;
+        emit_row(g, key);
+        return g->terms;
+    }
     struct waiting row = keep_key(g, key);
     __builtin_prefetch(&g->slots[row.hash & (g->slots_n - 1)]);
     g->batch[g->batch_n++] = row;
@@ -263,6 +298,7 @@ void mr__groups_finish(struct mr_groups *g)
     mr__table_pages_free(g->slots, g->slots_n * sizeof *g->slots);
     mr__table_pages_free(g->heap, g->heap_size);
     free(g->terms);
+    free(g->single);
     buf_free(&g->keys);
     buf_free(&g->value);
     free(g);

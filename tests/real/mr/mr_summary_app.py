@@ -83,6 +83,16 @@ class Results(JobCase):
             for ours, theirs in zip(sorted(out.decode().splitlines()), wanted, strict=True):
                 self.assertEqual(ours.split("\t"), theirs)
 
+    def test_keys_that_begin_to_repeat_late(self):
+        count = 280_000
+        write("in", "k,v\n" + "".join(f"{key:06},{key + turn}\n" for turn in (1, 0) for key in range(count)))
+        for job, line in (("--by=k --compute=count,sum:v,max:v", lambda n: f"{n:06}\t2\t{2 * n + 1}\t{n + 1}\n"),
+                          ("--map=identity --reduce=min", lambda n: f"{n:06}\t{n}\n")):
+            self.assertTrue(self.job(*CSV, *job.split()).decode() == "".join(map(line, range(count))))
+            self.assertEqual(counters()["map_output_pairs"], 2 * count)
+            if job.startswith("--by"):
+                self.assertGreater(counters()["reduce_input_pairs"], count)
+
     def test_dates_are_compared_as_instants(self):
         rng = random.Random(1)
         groups = {}
