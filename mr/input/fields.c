@@ -206,8 +206,15 @@ void mr__put_quoted(struct dialect d, const char *prefix, struct slice text, str
     put_u8(out, '"');
 }
 
+/* Most cells are short, and one loop then costs less than the searches. */
 bool mr__put_between_tabs(struct buf *out, struct slice value, bool quotes)
 {
+    if (value.n == 0) return true;
+    uint8_t *to = buf_extend(out, value.n);
+    size_t plain = 0;
+    for (; plain < value.n && value.p[plain] > '"'; plain++) to[plain] = value.p[plain];
+    if (plain == value.n) return true;
+    out->n -= value.n;
     bool has_break = mr__find(value, '\t') < value.n || mr__find(value, '\n') < value.n;
     if (!quotes || !(has_break || mr__find(value, '\r') < value.n || (value.n && value.p[0] == '"'))) {
         put_bytes(out, value);

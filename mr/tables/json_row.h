@@ -1,7 +1,11 @@
 /* json_row.h - turns a JSON object into a row that has one cell for each dotted path.
  *
  * A string is decoded, null and an absent member are empty, and any other value is its own text. The path a.b matches
- * both {"a":{"b":1}} and {"a.b":1}. The whole object is checked, including the members that no path names. */
+ * both {"a":{"b":1}} and {"a.b":1}. The whole object is checked, including the members that no path names.
+ *
+ * The lines of a log mostly differ only in their values. An earlier line therefore serves as a model, and the text
+ * between the values is compared with it instead of being parsed. The row nested-json of `bench/run tables` takes about
+ * 1.25 times the processor time without it. */
 #ifndef QFS_MR_TABLES_JSON_ROW_H
 #define QFS_MR_TABLES_JSON_ROW_H
 
@@ -21,6 +25,11 @@ struct mr_json_row {
     size_t count;
     const struct mr_json_cell *repeated; /* after MR_JSON_REPEATED */
     struct buf paths, decoded;
+    struct buf model; /* empty: there is none */
+    struct mr_json_step *steps;
+    size_t steps_n, steps_cap;
+    uint64_t misses;
+    bool learns; /* The current line may become the model. */
 };
 
 /* Takes the result of mr__json_header(). */

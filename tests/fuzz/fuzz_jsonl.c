@@ -1,4 +1,4 @@
-/* fuzz_jsonl.c - a list of paths, a line end, and a line of JSON. The row must agree with the tree of Jansson. */
+/* fuzz_jsonl.c - a list of paths, and lines of JSON. Each row must agree with the tree of Jansson. */
 #include <jansson.h>
 
 #include "mr/tables/json_row.h"
@@ -66,7 +66,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (count >= 0) {
         mr__json_row_open(&row, buf_slice(&header));
         check(row.count == (size_t)count);
-        check_line(&row, slice_after(input, list.n + 1));
+        for (size_t at = list.n + 1, length; at <= size; at += length + 1) {
+            length = mr__find(slice_after(input, at), '\n');
+            check_line(&row, slice_sub(input, at, length));
+        }
         mr__json_row_free(&row);
     }
     buf_free(&header);
@@ -79,7 +82,8 @@ void fuzz_seeds(void (*emit)(struct slice seed))
     static const char *const texts[] = {
         "a,a.b,a-,c.d.e,\"x,y\"\n{\"a\":{\"b\":-1.5e+3}, \"c.d\":{\"e\":[true,{},null]},\"x,y\":null}",
         "s,t\n{\"\\u0073\":\"\\\"a long text! \\t\\n\\ud83d\\ude00 K\xc3\xb6ln\",\"u\":[[\"\\\\\"]],\"t\":false}",
-        "a.b\n{\"a.b\":0,\"a\":{\"b\":\"\"}}", "n\n{\"n\":NaN,\"i\":-Infinity}"};
+        "a.b\n{\"a.b\":0,\"a\":{\"b\":\"\"}}", "n\n{\"n\":NaN,\"i\":-Infinity}",
+        "a.b\n{\"a\":0,\"c\":{\"e\":1}}\n{\"a\":{\"b\":2},\"c\":{\"e\":1}}\n{\"a\":[],\"c\":{\"e\":\"y\"}}"};
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
         char *text = mr__str(slice_str(texts[i]));
         for (size_t at = 0; text[at]; at++) {

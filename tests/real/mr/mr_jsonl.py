@@ -40,6 +40,12 @@ def damage(rng, line):
     return rng.choice([line[:at + 1], line + line, line[:at] + rng.choice('"\\,:]}0e.\x01') + line[at + 1:]])
 
 
+def vary(rng, line):
+    """Replaces some values, as the lines of a log do."""
+    line = re.sub(r'(?<=":)[\w.+-]+', lambda old: random_json(rng, 2) if rng.random() < 0.3 else old[0], line)
+    return damage(rng, line) if rng.random() < 0.1 else line
+
+
 def load(text):
     """Numbers stay text, and an object is a tuple of its members."""
     return json.loads(text, parse_int=str, parse_float=str, parse_constant=str, object_pairs_hook=tuple)
@@ -72,6 +78,7 @@ class Results(JobCase):
         for seed in range(12):
             rng = random.Random(seed)
             lines = ["{}", *(damage(rng, random_json(rng)) if n % 4 == 0 else random_json(rng) for n in range(600))]
+            lines += [vary(rng, line) for line in lines[1:9] for _ in range(40)]
             write("in", rng.choice(["\n", "\r\n"]).join(lines))
             paths = rng.sample(PATHS, rng.randint(1, 5))
             wanted = [row for line in lines if (row := row_of(line, paths))]
