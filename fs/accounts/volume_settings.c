@@ -2,7 +2,6 @@
 #include "fs/accounts/volume_settings.h"
 
 #include "base/codec.h"
-#include "base/ordered_key.h"
 #include "fs/inode.h"
 #include "fs/snapshots/history.h"
 #include "fs/snapshots/of_volume.h"

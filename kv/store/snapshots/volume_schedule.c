@@ -2,7 +2,6 @@
 #include "kv/store/snapshots/volume_schedule.h"
 
 #include "base/affix.h"
-#include "base/ordered_key.h"
 #include "fs/snapshots/of_volume.h"
 #include "kv/proto/volume_snapshots.h"
 
