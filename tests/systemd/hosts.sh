@@ -105,6 +105,7 @@ cleanup() {
     exit $code
 }
 trap cleanup EXIT
+trap 'exit 143' TERM # Otherwise, a run that is killed would report the status of its last command.
 
 mount -t tmpfs tmpfs /run
 ip link add br0 up type bridge
