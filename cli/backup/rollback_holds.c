@@ -164,6 +164,9 @@ static int take_volume(const struct rollback_holds *h, struct rollback_volume *v
 int rollback_holds_take(struct rollback_holds *holds)
 {
     int code = find_volumes(holds);
+    if (!code && holds->rollback->of_volume && !has_marks(holds))
+        return fail(EXIT_FAILED, "nothing has been changed, because a rollback can keep services off its volume only "
+                                 "with release 0.13.0 on every member; see `quorumfs status`");
     for (size_t i = 0; i < holds->count && !code; i++) code = take_volume(holds, &holds->all[i]);
     return code;
 }
