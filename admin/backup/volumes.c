@@ -263,10 +263,11 @@ static void take_exemptions(struct backup_job *job, uint64_t id, uint32_t before
 static void take_sharing(struct backup_job *job, uint64_t id, bool was_exclusive, bool exclusive, const char *path)
 {
     struct kv_reply reply;
-    const struct kv_op set = {.code = KV_VOLUME_EXCLUSIVE, .ino = id, .flags = exclusive ? FS_VOLUME_EXCLUSIVE : 0};
+    const struct kv_op share = {.code = KV_VOLUME_EXCLUSIVE, .ino = id};
     const struct kv_op mark = {.code = KV_SETXATTR, .ino = id, .name = slice_str(KV_EXCLUSIVE_XATTR)};
-    if (has_options(job) ? exclusive == was_exclusive : !exclusive) return;
-    const int err = backup__call(job, has_options(job) ? &set : &mark, &reply);
+    if (!exclusive && !(was_exclusive && has_options(job))) return;
+    /* The attribute sets the option, and a standby of 0.12.0 knows only that. */
+    const int err = backup__call(job, exclusive ? &mark : &share, &reply);
     if (err) backup__restore_failed(job, err, path);
 }
 

@@ -273,7 +273,7 @@ static int take_volume(struct import *i, const struct cli_request *reply)
     struct reader in = reader_of(buf_slice(&reply->data));
     if (reply->status < 0) return reply->status;
     i->lacks = !kv_volume_next(&in, &found) || found.volume.id != i->ino;
-    i->is_exclusive = i->lacks ? i->wanted.exclusive : found.volume.exclusive;
+    i->is_exclusive = !i->lacks && found.volume.exclusive;
     if (i->lacks) return 0;
     const bool has_other_parity = i->wanted.parity >= 0 && found.volume.parity != i->wanted.parity;
     const bool has_other_mode = i->wanted.writeback >= 0 && found.volume.write_mode != write_mode_of(&i->wanted);
@@ -302,10 +302,10 @@ static bool set_options(const struct import *i, struct kv_op *op)
     return true;
 }
 
-/* An import never makes a volume shared. */
+/* An import never makes a volume shared. The attribute sets the option, and a standby of 0.12.0 knows only that. */
 static bool make_exclusive(const struct import *i, struct kv_op *op)
 {
-    *op = (struct kv_op){.code = KV_VOLUME_EXCLUSIVE, .ino = i->ino, .flags = FS_VOLUME_EXCLUSIVE};
+    *op = (struct kv_op){.code = KV_SETXATTR, .ino = i->ino, .name = slice_str(KV_EXCLUSIVE_XATTR)};
     return i->has_options && i->wanted.exclusive && !i->is_exclusive;
 }
 

@@ -255,6 +255,13 @@ static void note_if_parity_is_off(struct volumes *v)
     buf_free(&reply);
 }
 
+/* The attribute also sets the option. A standby of 0.12.0 knows only the attribute. */
+static int mark_exclusive(struct volumes *v, uint64_t volume)
+{
+    const struct kv_op op = {.code = KV_SETXATTR, .ino = volume, .name = slice_str(FS_EXCLUSIVE_MARK)};
+    return cli_call(&v->client, &op, v->timeout_ms, NULL, NULL);
+}
+
 /* A cluster that lacks the settings must refuse before anything has changed. */
 static int create_or_set(struct volumes *v, const struct args *a, const struct parsed_line *parsed, const char *path)
 {
@@ -272,9 +279,11 @@ static int create_or_set(struct volumes *v, const struct args *a, const struct p
         err = (a->unscheduled ? volumes_create_unscheduled : volumes_create)(v, path, &volume);
     else if (!err && limits_given(parsed))
         err = volumes_set(v, path, a->limit, limits_given(parsed));
-    if (err || !settings_given(parsed)) return err;
+    const bool needs_mark = parsed->verb == CREATE && a->exclusive;
+    if (err || (!needs_mark && !settings_given(parsed))) return err;
     err = volumes_walk(v, slice_str(path), false, &op.ino);
-    return err ? err : quotas_set(&v->client, &op, v->timeout_ms);
+    if (!err && needs_mark) err = mark_exclusive(v, op.ino);
+    return err || !settings_given(parsed) ? err : quotas_set(&v->client, &op, v->timeout_ms);
 }
 
 static bool sharing_given(const struct parsed_line *parsed)
@@ -292,11 +301,11 @@ static int remove_mark(struct volumes *v, uint64_t volume, const char *name)
     return err == -ENODATA ? 0 : err;
 }
 
-static int set_sharing(struct volumes *v, uint64_t volume, bool exclusive)
+static int make_shared(struct volumes *v, uint64_t volume)
 {
-    const struct kv_op set = {.code = KV_VOLUME_EXCLUSIVE, .ino = volume, .flags = exclusive ? FS_VOLUME_EXCLUSIVE : 0};
+    const struct kv_op set = {.code = KV_VOLUME_EXCLUSIVE, .ino = volume};
     const int err = cli_call(&v->client, &set, v->timeout_ms, NULL, NULL);
-    return err || exclusive ? err : remove_mark(v, volume, FS_EXCLUSIVE_MARK);
+    return err ? err : remove_mark(v, volume, FS_EXCLUSIVE_MARK);
 }
 
 static int accept_files(struct volumes *v, struct holds *holds, uint64_t volume)
@@ -318,7 +327,7 @@ static int change_held(struct volumes *v, const struct args *a, enum verb verb, 
     struct holds *holds = holds_new(v->client.loop, v->client.kv, v->timeout_ms);
     err = holds_take(holds, volume.id);
     if (err == -EBUSY) buf_printf(why, "%s", holds_why(holds));
-    if (!err && verb == SET) err = set_sharing(v, volume.id, a->exclusive);
+    if (!err && verb == SET) err = a->exclusive ? mark_exclusive(v, volume.id) : make_shared(v, volume.id);
     if (!err && verb == RELEASE && a->force) err = accept_files(v, holds, volume.id);
     if (!err && verb == RELEASE) err = holds_release(holds, volume.id);
     holds_free(holds);

@@ -99,6 +99,7 @@ static int find(struct call *c, struct fs_volume *out)
 
 /* ---- exclusive volumes ---- */
 
+/* A member or standby of 0.12.0 knows only this attribute. */
 static int mark_exclusive(struct call *c, uint64_t ino)
 {
     const struct kv_op op = {.code = KV_SETXATTR, .ino = ino, .name = slice_str(KV_EXCLUSIVE_XATTR)};
@@ -299,7 +300,7 @@ static int prepare_directory(struct call *c, const struct settings *s)
     int err = make_private_directory(c);
     if (!err) err = volumes_walk(&c->volumes, slice_str(c->path), true, &attributes.ino);
     if (!err && c->label) err = write_label(c, attributes.ino);
-    if (!err && s->exclusive && !s->volume.exclusive) err = mark_exclusive(c, attributes.ino);
+    if (!err && s->exclusive) err = mark_exclusive(c, attributes.ino);
     return err ? err : cli_call(&c->volumes.client, &attributes, c->volumes.timeout_ms, NULL, NULL);
 }
 

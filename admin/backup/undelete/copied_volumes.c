@@ -47,6 +47,8 @@ int backup__copy_begin(struct backup_job *job, uint64_t id, const struct fs_volu
 {
     const uint32_t options = (settings->account.given & FS_LIMIT_EXEMPT) | (settings->unscheduled ? KV_UNSCHEDULED : 0);
     if (!job->err) judge_hold(job, holds_begin(job->holds, id, job->advice), path);
+    if (!job->err && settings->volume.exclusive) /* A standby of 0.12.0 knows only the attribute. */
+        configure(job, (struct kv_op){.code = KV_SETXATTR, .ino = id, .name = slice_str(KV_EXCLUSIVE_XATTR)}, path);
     return options ? configure(job, kv_op_quota_set(id, 0, (struct fs_limits){.given = options}), path) : job->err;
 }
 
