@@ -84,6 +84,18 @@ power_on_with_package() {
     done
 }
 
+# power_on_with_release PROGRAM prepares an upgrade. `installer N` then makes the checks of the package on a machine, and
+# `unpack PROGRAM` replaces the program on all, because they share /usr. The installers must not see this host's mounts.
+power_on_with_release() {
+    local name point
+    for point in $(findmnt -rno TARGET -t fuse.quorumfs | tac); do umount -lc "$point" || true; done
+    QFS=$1 power_on_with_package
+    for name in quorumfs mount.quorumfs; do ln -sf /usr/bin/quorumfs /usr/sbin/$name; done
+    sed "/^#FLOOR#/r $TOP/packaging/floor.sh" "$TOP/debian/preinst" >preinst
+}
+installer() { on "$1" "sh $WORK/preinst upgrade"; }
+unpack() { install "$1" /usr/bin/quorumfs; }
+
 # form_cluster [OPTION...] runs `init` on host1 and `join` on the next two machines, each with these options.
 form_cluster() {
     local n

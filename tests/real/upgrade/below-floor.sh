@@ -8,17 +8,11 @@
 . "$TOP/tests/real/lib/debian-hosts.sh"
 # shellcheck source=tests/real/lib/remedy.sh
 . "$TOP/tests/real/lib/remedy.sh"
-for point in $(findmnt -rno TARGET -t fuse.quorumfs | tac); do umount -lc "$point" || true; done
 OLD=$("$TOP/tests/real/old/build.sh" 0.11.0)
 PREVIOUS=$(QFS_DECLARED_RELEASE=0.12.0 "$TOP/tests/real/old/build.sh" 0.12.0)
 HOSTS=4 C=/etc/quorumfs
-QFS=$OLD power_on_with_package
-for name in quorumfs mount.quorumfs; do ln -sf /usr/bin/quorumfs /usr/sbin/$name; done
+power_on_with_release "$OLD"
 q() { on 1 "$(printf '%q ' "$QFS" "$@")"; }
-# All machines share /usr.
-unpack() { install "$1" /usr/bin/quorumfs; }
-sed "/^#FLOOR#/r $TOP/packaging/floor.sh" "$TOP/debian/preinst" >preinst
-installer() { on "$1" "sh $WORK/preinst upgrade"; }
 step() { manual_example UPGRADING "$1"; }
 
 form_cluster
