@@ -102,6 +102,7 @@ within_machine 1 "systemctl stop plugin"
 
 say "the services start on host1"
 on 1 "$(manual_example SERVICES 'Exclusive volumes'); umount /srv/db"
+until_ok 20 on 1 "quorumfs volume list /mnt/quorumfs/db --json | grep 'holder.: null'"
 on 1 "quorumfs volume create /mnt/quorumfs/vm; cp $WORK/disk.raw /mnt/quorumfs/vm"
 on 1 "$(manual_example SERVICES PostgreSQL)" >/dev/null
 within_machine 1 "systemctl start quorumfs-volume@{db,vm}"
