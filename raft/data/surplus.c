@@ -163,6 +163,10 @@ static bool trim_entry(struct node_data *nd, struct data_share *share, uint64_t 
     const struct log_excess excess = log_excess(nd->log, index, lister);
     if (excess.dead && (b->code.k || b->kept_code.k || b->former_k)) log_drop_dead(nd->log, index);
     if (!excess.live || !band_trims_on(b, nd->cfg->id)) return true;
+    if (data__lacks_data_of(nd, index)) { /* Its report shows a failed disk only a second later. */
+        keep(nd, index, index);
+        return true;
+    }
     const struct drop_case c = case_of(nd, b, index, data__view(nd).applied, is_short);
     if (decide(nd, &c) != DROP_ALLOWED) return false;
     check(!band_recodes(b) && band_has(&b->keepers, nd->cfg->id) &&

@@ -1,6 +1,8 @@
 /* parity_stories.c - bands that are coded, or are changing their code. */
 #include "tests/sim/laws/story.h"
 
+#include "raft/data/data_priv.h"
+#include "raft/log/log_priv.h"
 #include "raft/log/planes.h"
 #include "raft/node/node_priv.h"
 
@@ -308,6 +310,34 @@ static void removal_narrows_a_code_on_full_disks(uint64_t seed)
     story_end(w);
 }
 
+/* The newest file is usually still whole in the logs, and its parity is on a store. The member is about to drop its
+ * whole copy when it finds that this store has failed. Neither its report nor the band's row shows that yet. */
+static void holder_of_a_failed_column_keeps_its_whole_copy(uint64_t seed)
+{
+    struct laws *w = begin_coded(seed, "111", 2, 2);
+    const struct laws_file newest = w->files[w->nfiles - 1];
+    const struct band b = laws_band_of(w, &newest);
+    struct laws_machine *m = story_machine(w, 1);
+    while (band_kept_column(&b, laws_id(m)) != 2) m++;
+    struct node *node = m->server->node;
+    story_elect(w, laws_id(m) % 3 + 1);
+    sim_net_config(w->cluster->net)->bytes_per_s = 0;
+    laws_sleep(w, 1100 - laws_now(w) % 1000);
+    data_keep_surplus(node->data, UINT64_MAX);
+    while (log_first(node->log) <= newest.range.index) story_write(w, FILE_BYTES);
+    laws_sleep(w, 10);
+    data_keep_surplus(node->data, 0);
+    data__surplus_review(node->data, 0, UINT64_MAX);
+    sim_slow_way(w->cluster->net, m->server->at, (unsigned)sim_leader(w->cluster), 200 * NS_PER_MS);
+    REQUIRE(w, laws_inject_lasting(w, m, FAULT_STORE_READ_ONLY));
+    raft__store_dir_fail(&node->log->stores.dirs[0], -EROFS, "a write");
+    laws_sleep(w, 1000);
+    sim_heal(w->cluster->net);
+    laws_sleep(w, LAWS_NOTICE_MS);
+    REQUIRE(w, laws_reports(w, PROBLEM_DISK_FAULTY, laws_id(m), ""));
+    story_end(w);
+}
+
 const struct story parity_stories[] = {
     {STORY(code_follows_the_members)},
     {STORY(change_of_code_is_killed_at_any_step)},
@@ -324,5 +354,6 @@ const struct story parity_stories[] = {
     {STORY(removal_narrows_a_code_on_full_disks)},
     {STORY(member_is_replaced_while_another_is_off)},
     {STORY(replacement_of_a_column_waits_for_an_absent_one)},
+    {STORY(holder_of_a_failed_column_keeps_its_whole_copy)},
     {0},
 };
