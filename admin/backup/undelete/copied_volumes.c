@@ -276,8 +276,11 @@ static bool has_parity_below(struct backup_job *job, struct slice key)
 /* An empty name gets every other refusal before EINVAL. */
 static bool may_create_volume(struct backup_job *job, uint64_t dir)
 {
-    return !job->files_only &&
-           backup__call(job, &(struct kv_op){.code = KV_VOLUME_CREATE, .ino = dir}, &(struct kv_reply){0}) == -EINVAL;
+    if (job->files_only) return false;
+    const int err = backup__call(job, &(struct kv_op){.code = KV_VOLUME_CREATE, .ino = dir}, &(struct kv_reply){0});
+    if (err != -EINVAL && !backup__volumes_obstacle(err))
+        backup_fail(job, err, "cannot create a volume: %s", err_text(err));
+    return err == -EINVAL;
 }
 
 /* An interrupted run can leave the top as an empty directory that is about to become a volume. */

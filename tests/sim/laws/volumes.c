@@ -394,8 +394,29 @@ static void scheduled_snapshots_of_a_volume_outlast_full_disks(uint64_t seed)
     laws_free(w);
 }
 
+static void undelete_of_films_reports_a_full_cluster(uint64_t seed)
+{
+    const struct kv_op probe = {.code = KV_VOLUME_CREATE, .ino = FS_ROOT_INO};
+    struct laws *w = story_begin(seed, "000", 3, 0);
+    struct laws_job j;
+    REQUIRE(w, laws_create_volume(w, 100) == 0);
+    story_write(w, FILE_BYTES);
+    const struct fs_snapshot before = take_snapshot(w, first_volume(w, true));
+    w->may_be_full = true;
+    for (unsigned id = 1; id <= 3; id++) story_leave_free(w, id, 0);
+    for (unsigned writes = 0; laws_call(w, probe) != -ENOSPC; writes++) {
+        REQUIRE(w, writes < 500);
+        laws_write(w, 2 * KIB);
+    }
+    laws_begin_job(w, &j, &before);
+    if (!j.job.err) backup_undelete(&j.job, "/" LAWS_VOLUME, "/" LAWS_VOLUME "2");
+    REQUIRE(w, laws_end_job(&j, -ENOSPC) == -ENOSPC);
+    laws_free(w);
+}
+
 const struct story clone_stories[] = {
     {STORY(copies_of_volumes_keep_their_kind)},
     {STORY(scheduled_snapshots_of_a_volume_outlast_full_disks)},
+    {STORY(undelete_of_films_reports_a_full_cluster)},
     {0},
 };
