@@ -49,8 +49,7 @@ static void pass_checkpoint(struct laws *w)
 {
     const unsigned kept = w->next_number;
     story_write(w, 20 * FILE_BYTES);
-    for (unsigned number = kept; number < w->next_number; number++)
-        REQUIRE(w, laws_delete(w, &(struct laws_file){.number = number}) == 0);
+    for (unsigned number = kept; number < w->next_number; number++) story_delete(w, number);
 }
 
 /* A copy is dropped only after it has left the log, and a restart finds it again until the next checkpoint. */

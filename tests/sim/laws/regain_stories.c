@@ -35,7 +35,7 @@ static void pass_checkpoint(struct laws *w)
 {
     for (unsigned i = 0; i < 20; i++) {
         story_write(w, FILE_BYTES);
-        REQUIRE(w, laws_delete(w, &(struct laws_file){.number = w->next_number - 1}) == 0);
+        story_delete(w, w->next_number - 1);
     }
 }
 

@@ -20,6 +20,12 @@ void story_write(struct laws *w, uint64_t bytes)
     }
 }
 
+void story_delete(struct laws *w, unsigned number)
+{
+    const struct laws_text name = laws_name_of(number);
+    REQUIRE(w, laws_call(w, (struct kv_op){.code = KV_DELETE, .name = slice_str(name.text)}) == 0);
+}
+
 static void set_copies(struct laws *w, struct kv_copies settings)
 {
     REQUIRE(w, laws_call(w, kv_op_copies_set(&settings, KV_COPIES_SET_ALL)) == 0);

@@ -43,6 +43,7 @@ void story_fail(struct laws *w, const char *function, int line, const char *cond
 struct laws *story_begin(uint64_t seed, const char *layout, uint32_t copies, uint64_t bytes);
 /* The same, with members that imitate an earlier release. */
 void story_write(struct laws *w, uint64_t bytes);
+void story_delete(struct laws *w, unsigned number);
 void story_set_copies(struct laws *w, uint32_t copies);
 /* Sets both the number of copies and their minimum to two. */
 void story_require_two_copies(struct laws *w, uint32_t out_after_s);
