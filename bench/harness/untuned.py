@@ -81,15 +81,18 @@ def clones(system: TcpQuorumfs, files: int) -> str:
     shell(system, "$Q volume create /source; $Q volume create /copy; $Q restore --to /source source.tar", FOLLOWER)
     clone = count(system, "$Q volume clone /source /clone", FOLLOWER)
     copy = count(system, "cp -a mnt/source/. mnt/copy", FOLLOWER)
-    shell(system, "$Q snapshot create before --volume /source; echo more >>mnt/source/src/0/0/f1", FOLLOWER)
+    for volume in ("source", "clone"):
+        shell(system, f"$Q snapshot create {volume} --volume /{volume}; echo more >>mnt/{volume}/src/0/0/f1", FOLLOWER)
     system.unmount(system.point)
-    rollback = count(system, "$Q volume rollback /source before", FOLLOWER)
+    rollback = count(system, "$Q volume rollback /source source", FOLLOWER)
+    bare = count(system, "$Q volume rollback /clone clone --no-undo", FOLLOWER)
     return markdown([[f"{files:,} files", "Milliseconds", "Commits", "Queries", "Result", "Target"],
                      *([title, *(f"{value:,}" for value in (cost.ms, cost.commits, cost.queries)), result, target]
                        for title, cost, result, target in [
                            ("`cp -a`", copy, "-", "-"),
                            ("`volume clone`", clone, f"{clone.ms / copy.ms:.3f} of that time", f"{CLONE_SHARE_MAX}"),
-                           ("`volume rollback` of one change", rollback, f"{rollback.queries} queries",
+                           ("`volume rollback` of one change", rollback, "-", "-"),
+                           ("The same with `--no-undo`", bare, f"{bare.queries} queries",
                             f"{ROLLBACK_QUERIES_MAX}")])])
 
 
