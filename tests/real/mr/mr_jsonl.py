@@ -41,7 +41,9 @@ def damage(rng, line):
 
 
 def vary(rng, line):
-    """Replaces some values, as the lines of a log do."""
+    """Replaces some values, as the lines of a log do, and now and then repeats or moves a member."""
+    if rng.random() < 0.2:
+        line = re.sub(r'"[^"]+":', lambda old: f'"{rng.choice(NAMES)}":' if rng.random() < 0.3 else old[0], line)
     line = re.sub(r'(?<=":)[\w.+-]+', lambda old: random_json(rng, 2) if rng.random() < 0.3 else old[0], line)
     return damage(rng, line) if rng.random() < 0.1 else line
 

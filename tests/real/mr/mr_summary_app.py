@@ -93,6 +93,20 @@ class Results(JobCase):
             if job.startswith("--by"):
                 self.assertGreater(counters()["reduce_input_pairs"], count)
 
+    def test_random_values_while_the_table_pauses(self):
+        rng = random.Random(1)
+        once = [f"{key},1\n" for key in range(275_000)]
+        groups = {f"k{n:03}": rng.choices(["", "7", "7.00", "-.25", "9" * 18, "9" * 38, "1e6"], k=rng.randint(1, 9))
+                  for n in range(600)}
+        rows = [f"{key},{value}\n" for key, values in groups.items() for value in values]
+        rng.shuffle(rows)
+        write("in", "".join(["k,v\n", *rows[:500], *once, *rows[500:]]))
+        out = self.job(*SUMMARY, "--by=k", "--compute=count,min:v,max:v,mean:v").decode().splitlines()
+        self.assertEqual([line.split("\t") for line in out[len(once):]],
+                         [[key, str(len(values)), *(summarize(name, values) for name in ("min", "max", "mean"))]
+                          for key, values in groups.items()])
+        self.assertGreater(counters()["reduce_input_pairs"], len(once) + len(rows) - 500)
+
     def test_dates_are_compared_as_instants(self):
         rng = random.Random(1)
         groups = {}

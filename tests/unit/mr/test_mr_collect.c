@@ -123,15 +123,19 @@ static void unfolded(void **state)
 /* An order of values that survives spilling: a value is "source order" here. */
 static void spilled_in_order(void **state)
 {
-    struct collect_options o = {.parts = PARTS, .format = &mr__format_default, .memory = 3 * MIB, .dir = test_dir, .name = "c"};
+    static const uint64_t budgets[] = {3 * MIB, 16 * MIB}; /* The second is enough for ranges of keys. */
+    struct collect_options o = {.parts = PARTS, .format = &mr__format_default, .dir = test_dir, .name = "c"};
     struct prng r;
     prng_seed(&r, 2);
-    size_t n = 300000;
-    struct item *v = make_items(&r, n, 5000);
-    uint64_t pairs;
-    struct buf got = collect_all(v, n, &o, &pairs), want = expected(v, n, MR_FOLD_NONE);
-    same(&got, &want);
-    free(v);
+    for (size_t i = 0; i < sizeof budgets / sizeof *budgets; i++) {
+        size_t n = 400000;
+        struct item *v = make_items(&r, n, 5000);
+        uint64_t pairs;
+        o.memory = budgets[i];
+        struct buf got = collect_all(v, n, &o, &pairs), want = expected(v, n, MR_FOLD_NONE);
+        same(&got, &want);
+        free(v);
+    }
 }
 
 /* After a spill a fold is only per run; folding what comes out gives the same as folding at once. */

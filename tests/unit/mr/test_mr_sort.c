@@ -94,12 +94,13 @@ static void scattered_bits(void **state)
     }
 }
 
-/* The keys share leading bytes, have zeros at their ends, or rise so that the sample misleads. */
+/* The keys share leading bytes, also more than a range can tell apart, have zeros at their ends, are mostly equal, or
+ * rise so that the sample misleads. */
 static void buckets_continue_each_other(void **state)
 {
     struct prng r;
     prng_seed(&r, 5);
-    for (size_t round = 0; round < 8; round++) {
+    for (size_t round = 0; round < 14; round++) {
         const uint32_t pairs = 20000;
         struct mr_buckets *buckets = mr__buckets_new(true);
         struct sort_entry last = {0};
@@ -109,6 +110,7 @@ static void buckets_continue_each_other(void **state)
             size_t length = round + prng_below(&r, 12);
             for (size_t k = round; k < length; k++) key[k] = (uint8_t)"\0ab\xff"[prng_below(&r, round % 2 ? 2 : 4)];
             if (round == 6) store_be32(key, i);
+            if (round == 8 && i % 10) length = 0;
             store_u32(value, i);
             mr__buckets_add(buckets, (uint32_t)prng_below(&r, 1 + round % 3), slice_of(key, length),
                             slice_of(value, i % 500 ? sizeof i : sizeof value));
@@ -123,7 +125,7 @@ static void buckets_continue_each_other(void **state)
             }
         }
         assert_int_equal(count, pairs);
-        assert_true(filled > 10);
+        assert_true(filled > 10 || round >= 8);
         mr__buckets_free(buckets);
     }
 }
