@@ -279,7 +279,8 @@ unless the job has *--partition range*. A command's text gets a final newline. B
 In a pattern, \*\* matches any number of directories. Symbolic links are followed, and each file is read once.
 
 Directories and patterns skip names that begin with . or \_, with a warning, except partitions such as \_day=1. They also
-skip the results of this job and its earlier runs. To read what would be skipped, name it with *--input*.
+skip the results of this job and its earlier runs. To read what would be skipped, name it with *--input*. Beside other
+inputs, name the job's own output as _DIR_/. to show that no pattern of the shell has found it.
 
 With *--input-format files*, each file is one record and one task, even if it is empty. A record in the
 format *pairs* is a u32 key length and a u32 value length (both little-endian), the key and the value.

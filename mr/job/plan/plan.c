@@ -431,14 +431,25 @@ static bool is_named_by_chance(const char *const *inputs, size_t n, size_t i)
     return is_record(inputs[i]) && (beside_data(inputs, n, i, 1) || beside_data(inputs, n, i, -1));
 }
 
+/* A shell's pattern finds the output from the second run on, but never spells it with a final dot. */
+static bool may_be_output_by_chance(const struct planner *pl, const char *input, size_t inputs_n)
+{
+    return inputs_n > 1 && strcmp(base_of(input), ".") != 0 && is_in_output(pl, input);
+}
+
 static int add_input(struct planner *pl, const char *const *inputs, size_t n, size_t i)
 {
     struct stat st;
     if (stat(inputs[i], &st) < 0) return (strstr(inputs[i], "**") ? add_deep_pattern : add_pattern)(pl, inputs[i]);
-    if (n > 1 && is_in_output(pl, inputs[i]))
-        mr__warn(&pl->plan->warnings, "the previous output %s is also named as an input, so this job reads it", pl->output);
-    size_t before = pl->plan->files_n + pl->plan->excluded_n;
+    size_t files = pl->plan->files_n, before = files + pl->plan->excluded_n;
     int rc = is_named_by_chance(inputs, n, i) ? 0 : add_path(pl, inputs[i], false);
+    if (rc == 0 && pl->plan->files_n > files && may_be_output_by_chance(pl, inputs[i], n)) {
+        buf_printf(pl->why,
+                   "the previous output %s is also an input; put a pattern in quotes to leave it out, or name it as "
+                   "%s/. to read it",
+                   inputs[i], pl->output);
+        return -EINVAL;
+    }
     if (S_ISDIR(st.st_mode) && pl->plan->files_n + pl->plan->excluded_n == before && !pl->only_counts)
         mr__warn(&pl->plan->warnings, "the input directory %s is empty, or has only %snames that begin with . or _",
                  inputs[i], pl->format->flat ? "subdirectories and " : "");

@@ -629,6 +629,20 @@ class Feedback(NightlyCase):
         self.assertEqual(self.night("--files-from=list", output="in/out"), "a b")
         self.assertIn("in/out holds results of this job", self.said)
 
+    def test_a_pattern_of_the_shell_finds_the_output(self):
+        def total(*inputs, status=0):
+            self.mr("run", "--local", "--map=identity", "--reduce=sum", "--output=out", "--replace", "--input", *inputs,
+                    status=status)
+            return Path("out/part-00000").read_text()
+        write("in/a", "k\t1\n")
+        os.mkdir("out")
+        self.assertEqual(total("in", "out"), "k\t1\n")
+        for pattern in "*", "*/", "*/*":
+            self.assertEqual(total(*glob.glob(pattern), status=1), "k\t1\n")
+            self.assertRegex(self.said, r"is also an input.*in quotes.*/out/\.")
+            self.assertEqual(total(pattern), "k\t1\n")
+        self.assertEqual(total("in", "out/."), "k\t2\n")
+
     def test_an_output_for_each_day(self):
         create("in/a", "other/x")
         self.each(source="other", output="in/imported")

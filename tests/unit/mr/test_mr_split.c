@@ -231,6 +231,26 @@ static void output_of_an_earlier_job(void **state)
     buf_free(&why);
 }
 
+static void own_output_among_the_inputs(void **state)
+{
+    struct plan p;
+    struct buf why = {0};
+    char *output = str_printf("%s/total", test_dir), *meant = str_printf("%s/.", output);
+    struct plan_options o = {.output = output};
+    mkdir(output, 0755);
+    write_file("total/part-00000", slice_str("x\n"));
+    const char *inputs[] = {write_file("addition", slice_str("y\n")), output};
+    assert_int_equal(mr__plan_with(inputs, 2, 100, &mr__format_default, &o, &p, &why), -EINVAL);
+    assert_true(has_text(&why, meant));
+    inputs[1] = meant;
+    assert_int_equal(mr__plan_with(inputs, 2, 100, &mr__format_default, &o, &p, &why), 0);
+    assert_int_equal(p.files_n, 2);
+    mr__plan_free(&p);
+    buf_free(&why);
+    free(meant);
+    free(output);
+}
+
 /* "--split-size 64", and 64M was meant. */
 static void too_many_tasks(void **state)
 {
@@ -339,6 +359,7 @@ int main(void)
         cmocka_unit_test(inputs_of_all_kinds),
         cmocka_unit_test(one_file_of_many_spellings),
         cmocka_unit_test(output_of_an_earlier_job),
+        cmocka_unit_test(own_output_among_the_inputs),
         cmocka_unit_test(too_many_tasks),
         cmocka_unit_test(what_cannot_be_read),
         cmocka_unit_test(changed_input),
