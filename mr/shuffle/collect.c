@@ -119,6 +119,13 @@ void mr__collect_free(struct collect *c)
 uint64_t mr__collect_pairs(const struct collect *c) { return c->pairs; }
 void mr__collect_recount(struct collect *c, uint64_t pairs, uint64_t rows) { c->pairs += rows - pairs; }
 
+void mr__collect_refuse(struct collect *c, const char *what)
+{
+    if (c->err) return;
+    put_bytes(&c->what, slice_str(what));
+    c->err = -EINVAL;
+}
+
 int mr__collect_error(const struct collect *c, struct slice *what)
 {
     *what = buf_slice(&c->what);

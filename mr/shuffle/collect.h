@@ -29,6 +29,8 @@ void mr__collect_pair(struct collect *c, struct slice key, struct slice value);
 void mr__collect_number(struct collect *c, struct slice key, int64_t n);
 /* Takes the pair only if it is to be summed and its value is a short number (decimal.h). Returns whether it did. */
 bool mr__collect_short(struct collect *c, struct slice key, struct slice value);
+/* Keeps an error with this text, unless there is one already. */
+void mr__collect_refuse(struct collect *c, const char *what);
 int mr__collect_error(const struct collect *c, struct slice *what);    /* what: a text, or empty */
 /* Returns that error, and describes it unless `why` has a combiner's own words. */
 int mr__collect_result(const struct collect *c, struct buf *why);

@@ -31,12 +31,11 @@ void mr__input_name_choose(struct program_context *c, const struct program *mapp
                  exists ? ", where the usual one leads to another file" : " for a mapper that opens it");
 }
 
-void mr__input_name_check(const struct program_context *c, struct slice text)
+void mr__input_name_check(const struct program_context *c, struct slice text, struct collect *out)
 {
     size_t directory = (size_t)(strrchr(c->given_path, '/') - c->given_path);
     if (directory && text.n >= directory && memmem(text.p, text.n, c->given_path, directory))
-        mr__warn(&c->counters->warnings,
-                 "on %s the input has another path, which the mapper emits; emit the record's document instead, or use "
-                 "the same mount point on every host",
-                 mr__machine_name());
+        mr__collect_refuse(out, "on this host the input has another path, which the mapper emits; use the same mount "
+                                "point on every host, or let a command open $MR_INPUT_PATH and print $MR_INPUT_FILE, "
+                                "and a shared object emit the record's document");
 }

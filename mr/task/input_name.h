@@ -8,13 +8,19 @@
 
 #include "mr/job/programs/program.h"
 #include "mr/job/plan/split.h"
+#include "mr/shuffle/collect.h"
 
 /* Sets the paths in `c` for the file `f`. `*opens_input` says whether a command is known to open its input by name, and
  * is set when the mapper shows that it does. */
 void mr__input_name_choose(struct program_context *c, const struct program *mapper, const struct input_file *f,
                            bool *opens_input);
 
-/* Adds a warning if a shared object emits `text` and it contains the directory that only this machine uses. */
-void mr__input_name_check(const struct program_context *c, struct slice text);
+static inline bool mr__input_name_is_local(const struct program_context *c)
+{
+    return c->given_path && c->given_path != c->path;
+}
+
+/* Fails `out` if the text that such a mapper emits contains the directory that only this machine uses. */
+void mr__input_name_check(const struct program_context *c, struct slice text, struct collect *out);
 
 #endif

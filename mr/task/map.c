@@ -161,15 +161,16 @@ static void count_number(struct mr_ctx *c, struct mr_bytes key, int64_t n) { emi
 static void emit_checked(struct mr_ctx *c, struct mr_bytes key, struct mr_bytes value)
 {
     const struct context *x = container_of(c, struct context, pub);
-    mr__input_name_check(x->c, slice_of(key.p, key.n));
-    mr__input_name_check(x->c, slice_of(value.p, value.n));
+    mr__input_name_check(x->c, slice_of(key.p, key.n), x->arg);
+    mr__input_name_check(x->c, slice_of(value.p, value.n), x->arg);
     (counts(x->c->format) ? count_pair : x->c->format->sums ? emit_summand : emit)(c, key, value);
 }
 
 static void emit_number_checked(struct mr_ctx *c, struct mr_bytes key, int64_t n)
 {
-    mr__input_name_check(mr__context_task(c), slice_of(key.p, key.n));
-    emit_number(c, key, counts(mr__context_task(c)->format) ? 1 : n);
+    const struct context *x = container_of(c, struct context, pub);
+    mr__input_name_check(x->c, slice_of(key.p, key.n), x->arg);
+    emit_number(c, key, counts(x->c->format) ? 1 : n);
 }
 
 /* Is this record to be handed out? Marks that it is. */
@@ -537,7 +538,7 @@ static int map_app(const struct mr_app *app, const struct program_context *c, st
     m.x.pub.emit = counts(f) ? count_pair : f->sums ? emit_summand : emit;
     if (m.summand) m.x.pub.emit = emit_styled_summand;
     m.x.pub.emit_number = counts(f) ? count_number : emit_number;
-    if (c->given_path && c->given_path != c->path) {
+    if (mr__input_name_is_local(c)) {
         r.path = c->given_path;
         m.x.pub.emit = emit_checked;
         m.x.pub.emit_number = emit_number_checked;
@@ -580,6 +581,7 @@ struct command_output {
     struct buf invalid_key; /* the first that has such text */
     struct buf unsummable; /* describes the first value that sum cannot read */
     struct survey *survey;
+    const struct program_context *local; /* set if the command was given a path which only this machine uses */
 };
 
 static void collect_summand(struct command_output *o, struct slice key, struct slice value, bool has_value)
@@ -621,6 +623,7 @@ static void line_to_collect(void *arg, struct slice line)
     struct command_output *o = arg;
     struct slice key, value;
     if (is_header(o, line)) return;
+    if (o->local) mr__input_name_check(o->local, line, o->out);
     mr__format_line(o->format, line, &key, &value);
     if (o->checks_keys && !o->invalid_key.n && text_valid_prefix(key) < key.n) put_bytes(&o->invalid_key, key);
     o->saw_empty_value |= key.n + 1 == line.n;
@@ -635,6 +638,10 @@ static void line_to_collect(void *arg, struct slice line)
 static void pair_to_collect(void *arg, struct slice key, struct slice value)
 {
     struct command_output *o = arg;
+    if (o->local) {
+        mr__input_name_check(o->local, key, o->out);
+        mr__input_name_check(o->local, value, o->out);
+    }
     if (o->format->sums)
         collect_summand(o, key, value, true);
     else if (counts(o->format))
@@ -717,6 +724,7 @@ static int map_command(const struct program *p, const struct program_context *c,
     uint64_t off;
 
     output.survey = c->skip ? c->skip->survey : NULL;
+    output.local = mr__input_name_is_local(c) ? c : NULL;
     mr__environment(c, &env);
     bool verbatim = c->format->order.map_only && c->format->pipe == MR_PIPE_LINES && c->format->output != MR_OUT_PAIRS;
     struct stream_options o = mr__command_options(c, p->command, &env, &reporter);

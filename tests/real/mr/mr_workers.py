@@ -394,7 +394,17 @@ class MountPoints(WorkerCase):
         output, said = self.run_there("--map=./text.so")
         self.assertEqual(output, "one\ntwo\n")
         self.assertNotIn("warning", said)
-        self.assertIn("another path, which the mapper emits", self.run_there("--map=./path.so")[1])
+        output, said = self.run_there("--map=./path.so", status=1)
+        self.assertEqual(output, "one\ntwo\n")
+        self.assertIn("another path, which the mapper emits", said)
+
+    def test_a_command_that_opens_the_name_cannot_print_it(self):
+        output, _ = self.run_there("--map=echo $(wc -l <$MR_INPUT_PATH) $MR_INPUT_FILE")
+        self.assertEqual(output.replace(os.getcwd(), ""), "1 /here/in/a\n1 /here/in/b\n")
+        for more in [], ["--skip-bad=5"], ["--reducers=1", "--reduce=cat"]:
+            kept, said = self.run_there("--map=wc -l $MR_INPUT_FILE", *more, status=1)
+            self.assertEqual(kept, output)
+            self.assertRegex(said, "which the mapper emits.*MR_INPUT_PATH")
 
 
 class Killed(WorkerCase):

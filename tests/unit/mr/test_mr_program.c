@@ -66,6 +66,8 @@ static void accepted(void **state)
 
 /* ---- map ---- */
 
+static const char *given_path;
+
 /* Runs a map program over a text and returns its pairs as lines, sorted by key. */
 static int map_text(const struct program *p, const char *text, struct buf *out, struct buf *why)
 {
@@ -82,6 +84,7 @@ static int map_text(const struct program *p, const char *text, struct buf *out, 
                                 .task = 3,
                                 .attempt = 1,
                                 .path = path,
+                                .given_path = given_path,
                                 .len = strlen(text),
                                 .counters = &counters,
                                 .touch = touch};
@@ -186,6 +189,18 @@ static void map_functions(void **state)
     buf_clear(&why);
     assert_true(map_text(&p, "one\n", &out, &why) < 0);
     assert_true(has_text(&why, "not a name"));
+    buf_free(&out);
+    buf_free(&why);
+}
+
+static void a_path_of_one_host_is_not_emitted(void **state)
+{
+    struct buf out = {0}, why = {0};
+    given_path = "/only/here/doc.txt";
+    assert_int_equal(map_text(&(struct program){.command = "cat"}, "a\n", &out, &why), 0);
+    assert_int_equal(map_text(&(struct program){.command = "cat; echo $MR_INPUT_FILE"}, "a\n", &out, &why), -EINVAL);
+    assert_true(has_text(&why, "another path"));
+    given_path = NULL;
     buf_free(&out);
     buf_free(&why);
 }
@@ -411,6 +426,7 @@ int main(void)
         cmocka_unit_test(refused),         cmocka_unit_test(accepted),         cmocka_unit_test(map_functions),
         cmocka_unit_test(map_commands),    cmocka_unit_test(reduce_functions), cmocka_unit_test(shipped_reducers),
         cmocka_unit_test(reduce_commands),
+        cmocka_unit_test(a_path_of_one_host_is_not_emitted),
         cmocka_unit_test(slow_maps),
         cmocka_unit_test(slow_reduces),
     };
