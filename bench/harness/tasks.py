@@ -60,8 +60,8 @@ def job(build: Path, output: str, *options: str) -> list[object]:
 
 
 def check_parts(name: str) -> None:
-    own, old = ([part.read_bytes() for part in sorted(Path(output).glob("part-*"))] for output in ("own", "old"))
-    if own != old or not any(own):
+    own, old = (b"".join(map(Path.read_bytes, sorted(Path(output).glob("part-*")))) for output in ("own", "old"))
+    if own != old or not own:
         raise Failure(f"the outputs of '{name}' are empty or differ")
 
 
