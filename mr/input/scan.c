@@ -1,8 +1,6 @@
 /* scan.c - see scan.h. Bit N of each mask stands for byte N of a block. */
 #include "mr/input/scan.h"
 
-#include <strings.h>
-
 #if defined(__SSE2__)
 #include <emmintrin.h>
 #elif defined(__aarch64__)
@@ -250,7 +248,9 @@ INLINE bool has_name_at(struct slice text, size_t at, struct slice name, uint8_t
 {
     size_t end = at + name.n;
     if (end < text.n && text.p[end] > '"' && text.p[end] != separator) return false;
-    return strncasecmp((const char *)text.p + at, (const char *)name.p, name.n) == 0;
+    for (size_t i = 0; i < name.n; i++)
+        if ((text.p[at + i] | CASE_BIT) != (name.p[i] | CASE_BIT)) return false;
+    return true;
 }
 
 size_t mr__find_name(struct slice text, size_t at, struct slice name, uint8_t separator)

@@ -34,8 +34,8 @@ size_t mr__scan_records(struct dialect d, struct slice text, bool *quotes_line_e
 /* Returns false only if the record has no `mark`, and no point with a digit three bytes after it. */
 bool mr__may_have_groups(struct slice record, uint8_t mark);
 
-/* Returns the offset of the next `name`, in any case of its ASCII letters, that may end a cell, or text.n. The name is
- * not empty. */
+/* Returns the offset of the next `name` that may end a cell, or text.n. It ignores the bit in which the cases of ASCII
+ * and Latin-1 letters differ. The name is not empty. */
 size_t mr__find_name(struct slice text, size_t at, struct slice name, uint8_t separator);
 
 /* Returns a field, from 0, with its quotes. */

@@ -43,24 +43,25 @@ static size_t find_mark(const struct mr_records *r)
     return at;
 }
 
-/* Returns a long part of the header that any other spelling of it has too, at the end of a cell. */
-static struct slice clue_of(struct dialect d, struct slice header)
+static bool is_in_word(struct dialect d, uint8_t byte) { return byte > '"' && byte != d.separator; }
+
+/* Returns the word of the header that follows *at, or else the first. Any other spelling of the header has it too. */
+static struct slice next_clue(struct dialect d, struct slice header, size_t *at)
 {
-    struct slice best = {0};
-    for (size_t start = 0, end = 0; end <= header.n; end++) {
-        if (end < header.n && header.p[end] > '"' && header.p[end] != d.separator) continue;
-        if (end - start > best.n) best = slice_sub(header, start, end - start);
-        start = end + 1;
+    for (size_t passed = 0; passed <= header.n; passed++, (*at)++) {
+        if (*at >= header.n) *at = 0;
+        size_t start = *at;
+        while (*at < header.n && is_in_word(d, header.p[*at])) (*at)++;
+        if (*at > start) return slice_sub(header, start, *at - start);
     }
-    return best.n ? best : header;
+    return header;
 }
 
 /* It does not depend on the order, case, quotes or padding of the cells. */
 static size_t checksum_of(struct dialect d, struct slice record)
 {
     size_t sum = 0;
-    for (size_t i = 0; i < record.n; i++)
-        sum += record.p[i] > '"' && record.p[i] != d.separator ? record.p[i] | ' ' : 0;
+    for (size_t i = 0; i < record.n; i++) sum += is_in_word(d, record.p[i]) ? record.p[i] | ' ' : 0;
     return sum;
 }
 
@@ -96,16 +97,16 @@ static enum likeness compare_with_header(const struct mr_records *r, struct slic
     return likeness;
 }
 
-/* Returns the offset of the next record with the names of the header, or else that of the next mark. */
+/* Returns the offset of the next record with the names of the header, or else that of the next mark. The search takes
+ * another word whenever one turns up in the data, as "station 12" does below the name station. */
 static size_t find_header(const struct mr_records *r)
 {
     const struct format *f = mr__split_format(r->in);
     struct dialect d = mr__input_dialect(f);
     struct slice text = slice_of(r->rest.p, (size_t)(r->mark - r->at)), header;
     if (!mr__split_header_text(r->in, &header) || header.n == 0) return text.n;
-    struct slice clue = clue_of(d, header);
-    size_t checksum = checksum_of(d, header);
-    for (size_t start = 0, at; (at = mr__find_name(text, start, clue, d.separator)) < text.n;) {
+    size_t checksum = checksum_of(d, header), word = 0;
+    for (size_t start = 0, at; (at = mr__find_name(text, start, next_clue(d, header, &word), d.separator)) < text.n;) {
         struct format_record record;
         start = start_of_record(r, start, at);
         struct slice rest = slice_after(text, start);

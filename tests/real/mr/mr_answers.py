@@ -55,6 +55,14 @@ class Tables(JobCase):
         write("in", "id\nID\n")
         self.assertEqual(self.job(*CSV, "--by=id"), b"ID\t1\n")
 
+    def test_a_further_header_is_found_among_cells_that_have_its_names(self):
+        for rows in range(5):
+            table = "année,station no\n" + "année 1,station no 1\n" * rows
+            write("in", table + table + "année 1,x\n")
+            self.assertEqual(self.job(*CSV, "--by=année").decode(), f"année 1\t{2 * rows + 1}\n")
+            write("in", table + "STATION NO,ANNÉE\nx,y\n")
+            self.refused("has the names of the header", *CSV, "--by=année")
+
     def test_a_row_that_equals_a_header_of_numbers_may_be_data(self):
         write("in", "0,1\n1,1\n0,1\n0,0\n")
         self.refused("line 3.* has the names of the header.*rename a column", *CSV, "--by=0")

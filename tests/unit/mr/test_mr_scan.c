@@ -1,6 +1,5 @@
 /* Compares the vector scanner with a reader that looks at one byte at a time. It needs only scan.c, so that a cross
  * compiler can build it alone. */
-#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -138,7 +137,7 @@ static void compare_search(struct slice text, uint8_t separator)
     for (; at + name.n <= text.n; at++) {
         uint8_t next = at + name.n < text.n ? text.p[at + name.n] : '\n';
         size_t same = 0;
-        while (same < name.n && tolower(text.p[at + same]) == tolower(name.p[same])) same++;
+        while (same < name.n && (text.p[at + same] | ' ') == (name.p[same] | ' ')) same++;
         if (same == name.n && (next <= '"' || next == separator)) break;
     }
     expect(mr__find_name(text, from, name, separator) == (at + name.n <= text.n ? at : text.n));
