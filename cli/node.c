@@ -54,12 +54,14 @@ static const char *take_ssd_cache(void *field, const char *value)
 static const char *take_keep_free(void *field, const char *value)
 {
     struct io_spared *spared = field;
-    char number[sizeof "99"] = "";
-    const size_t digits = strcspn(value, "%");
+    const size_t digits = strspn(value, "0123456789");
+    const char *rest = value + digits;
+    const bool has_tenth = rest[0] == '.' && rest[1] >= '0' && rest[1] <= '9';
     *spared = (struct io_spared){0};
-    if (digits < sizeof number && strcmp(value + digits, "%") == 0) memcpy(number, value, digits);
-    const bool is_valid = number[0] ? parse_u64(number, &spared->percent) : parse_bytes(value, &spared->bytes);
-    return is_valid ? NULL : "a size such as 50G, or a percentage below 100 such as 20%";
+    if (digits < 1 || digits > 2 || strcmp(rest + (has_tenth ? 2 : 0), "%") != 0)
+        return parse_bytes(value, &spared->bytes) ? NULL : "a size such as 50G, or a percentage below 100 such as 15.5%";
+    spared->permille = 10 * strtoul(value, NULL, 10) + (has_tenth ? (uint64_t)(rest[1] - '0') : 0);
+    return NULL;
 }
 
 static const char *take_segment(void *field, const char *value)

@@ -217,6 +217,8 @@ static void serve(struct process *p)
     stop_monitor();
 }
 
+enum { MARGIN_SEGMENTS = 8 }; /* that a log has open, spare or unused when it refuses writes */
+
 static void open_and_serve(struct process *p, struct buf *why)
 {
     struct disk *disk;
@@ -225,7 +227,9 @@ static void open_and_serve(struct process *p, struct buf *why)
         p->code = fail(EXIT_FAILED, "data directory %s: %.*s", data, (int)why->n, why->p);
         return;
     }
-    if (!io_disk_spare(disk, p->args->keep_free)) {
+    struct io_spared spared = p->args->keep_free;
+    spared.margin = MARGIN_SEGMENTS * (p->config.node.log.segment_bytes ? p->config.node.log.segment_bytes : 16 * MIB);
+    if (!io_disk_spare(disk, spared)) {
         p->code = fail(EXIT_USAGE, "--keep-free leaves no space in the filesystem of %s; lower it", data);
         io_disk_close(disk);
         return;

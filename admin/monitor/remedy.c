@@ -178,6 +178,18 @@ struct remedy_full_voters remedy_for_full_voters(const struct cluster_facts *f)
                                        .remedy = others_are_the_cause ? remedy : REMEDY_USUAL};
 }
 
+/* Images share the disks of the chart, whose usual remedy would purge deleted claims in vain. */
+static bool is_crowded_out(const struct cluster_facts *f)
+{
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++) {
+        const enum shortage_cause cause = shortage_of_status(&n->status).cause;
+        if ((cause == SHORTAGE_BY_RESIDENTS || cause == SHORTAGE_BY_OTHERS) && shortage_of_status(&n->status).level &&
+            status_below(n->status.log_live_bytes, status_or(n->status.disk_total, 0) / 2))
+            return true;
+    }
+    return false;
+}
+
 enum problem_remedy remedy_for_space(const struct cluster_facts *f)
 {
     check(f->leader >= 0);
@@ -186,6 +198,7 @@ enum problem_remedy remedy_for_space(const struct cluster_facts *f)
     enum problem_remedy for_voters = remedy_for_full_voters(f).remedy;
     if (for_voters != REMEDY_USUAL) return for_voters;
     if (safety_outage(&view) && remedy_has_full_voter(f)) return REMEDY_FREE_VOTERS; /* A deletion would wait. */
+    if (facts_from_chart(f) && is_crowded_out(f)) return REMEDY_ENLARGE_DISKS;
     if (leader->copies && status_below(leader->log_live_bytes, leader->copies->size_bytes / MINOR_PART))
         return REMEDY_ENLARGE_DISKS;
     return status_nonzero(leader->snapshots) ? REMEDY_DELETE_SNAPSHOTS : REMEDY_USUAL;

@@ -46,6 +46,9 @@
 #define STAGE_MAX (3 * IO_HUGE_PAGE)
 #define LOCK_NAME "lock"
 
+#define GRANTED_DIVISOR 20u /* see struct io_spared */
+#define GRANTED_MAX     (UINT64_C(4) << 30)
+
 struct file {
     struct list hash, recent; /* both unlinked: not in the cache */
     char name[DISK_NAME_MAX];
@@ -585,15 +588,34 @@ bool io__files_copy_on_write(const struct io__files *f) { return f->cow.active; 
 
 struct io_spared *io__files_spared(struct io__files *f) { return &f->spared; }
 
+/* Returns how much the files can grow before they take `limit` bytes. */
+static uint64_t growth_up_to(const struct io__files *f, uint64_t limit)
+{
+    LISTING_AT(files, f->dir, ".", 0);
+    while (limit && listing_next(&files)) {
+        struct stat st;
+        if (fstatat(files.fd, files.name, &st, AT_SYMLINK_NOFOLLOW) == 0) limit -= min_u64(limit, (uint64_t)st.st_size);
+    }
+    return files.err ? 0 : limit;
+}
+
+static void leave_spared(const struct io__files *f, struct disk_usage *usage)
+{
+    const uint64_t spared = f->spared.bytes + usage->total / 1000 * f->spared.permille;
+    const uint64_t granted = min_u64(usage->total / GRANTED_DIVISOR, GRANTED_MAX) + f->spared.margin;
+    const uint64_t beside = usage->avail - min_u64(usage->avail, spared);
+    usage->total -= min_u64(usage->total, spared);
+    const uint64_t growth = spared && beside < granted ? growth_up_to(f, min_u64(granted, usage->total)) : 0;
+    usage->avail = max_u64(beside, min_u64(usage->avail, growth));
+}
+
 int io__files_space(struct io__files *f, struct disk_usage *out)
 {
     struct statvfs v;
     if (fstatvfs(f->dir, &v) < 0) return -errno;
     out->total = (uint64_t)v.f_blocks * v.f_frsize;
     out->avail = io__cow_available(&f->cow, (uint64_t)v.f_bavail * v.f_frsize);
-    const uint64_t spared = f->spared.bytes + out->total / 100 * f->spared.percent;
-    out->total -= min_u64(out->total, spared);
-    out->avail -= min_u64(out->avail, spared);
+    leave_spared(f, out);
     out->inodes = v.f_files ? v.f_favail : UINT64_MAX; /* Btrfs has no limit, and reports 0 for both. */
     return 0;
 }

@@ -24,9 +24,14 @@ const char *io_store_doubt(const char *dir, const char *data);
 /* As io_disk_open(), for a directory that may be read-only, full or damaged. Only reads are ever carried out. */
 int io_disk_inspect(struct io_loop *l, const char *dir, struct disk **out, struct buf *why);
 
-/* The part of a filesystem that belongs to other programs. It is the sum of both fields. */
+/* The part of a filesystem that belongs to other programs. It is the sum of the first two fields.
+ *
+ * Those programs may fill the filesystem up to that part, and free nothing until it is invaded. So that they cannot
+ * stop a small cluster, a directory's files may always take a twentieth of the filesystem, up to 4 GiB, and `margin`
+ * more. */
 struct io_spared {
-    uint64_t bytes, percent;
+    uint64_t bytes, permille;
+    uint64_t margin; /* what a log needs beside its data */
 };
 /* Makes a disk from io_disk_open() report a size and a free space without that part, as do its stores on the same
  * filesystem. Call it before the disk is used. Returns false if no space would remain. */

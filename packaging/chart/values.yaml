@@ -7,9 +7,10 @@ members: []
 # Directories for file data, each on a further disk. Every member must have them all. To use a replaced disk, create the file
 # DIR/new on its Node. Before you remove an entry, create DIR/retire and wait until `quorumfs status` shows the disk as retired.
 dataDisks: []
-# The part of the filesystem of stateDirectory that a member leaves free, such as 20% or 50G. Keep it above the kubelet's eviction
-# thresholds, which are 10% and 15% by default, or a full claim evicts the pods of every member's Node.
-keepFree: 20%
+# The part of the filesystem of stateDirectory that a member leaves free, such as 20% or 50G. By default, the kubelet evicts pods
+# below 15%, and deletes unused images below 16%. With less, a full claim evicts pods; with more, old images stop the writes.
+# For a wider margin, raise this and lower the kubelet's imageGCHighThresholdPercent and imageGCLowThresholdPercent.
+keepFree: 15.5%
 # A number, auto or all. With null, `quorumfs copies` keeps its setting.
 copies: null
 # true or false. With null, `quorumfs compression` keeps its setting.

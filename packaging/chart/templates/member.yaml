@@ -28,7 +28,7 @@ containers:
       - node
       - --config=/run/quorumfs/node.conf
       {{- /* --reuse-values gives an upgrade the defaults of the old chart, which lack the newer values. */}}
-      - --keep-free={{ $v.keepFree | default "20%" }}
+      - --keep-free={{ $v.keepFree | default "15.5%" }}
       {{- range $v.dataDisks }}
       - --store={{ . }}
       {{- end }}

@@ -13,6 +13,7 @@
 #include "admin/client/reports/diagnose.h"
 #include "kv/space/removal.h"
 #include "admin/monitor/health.h"
+#include "admin/monitor/remedy.h"
 #include "admin/monitor/report.h"
 #include "kv/server/cluster/traffic.h"
 #include "tests/unit/cli/census_line.h"
@@ -117,6 +118,25 @@ static void test_the_chart_has_remedies_that_work_in_a_pod(void **state)
     assert_non_null(strstr(list.v[2].remedy, "dataDisks"));
     problems_free(&list);
     facts_free(&f);
+}
+
+static void test_the_chart_purges_no_claim_for_the_files_of_others(void **state)
+{
+    static const char *const status_and_remedy[][2] = {
+        {"shortage_level full\nshortage_cause residents\ndisk_total 100\nlog_live_bytes 30", "Other programs' files"},
+        {"shortage_level full\nshortage_cause others\ndisk_total 100\nlog_live_bytes 70", "pod purge all"},
+    };
+    for (size_t i = 0; i < sizeof status_and_remedy / sizeof *status_and_remedy; i++) {
+        struct cluster_facts f;
+        collect((struct scenario){status_and_remedy[i][0], status_and_remedy[i][0], NULL}, &f);
+        snprintf(f.nodes[0].member.addr, ADDR_MAX, "n1.quorumfs:7100");
+        struct problems list = {.facts = &f};
+        PROBLEM_ADD(&list, CLUSTER_FULL, .remedy = remedy_for_space(&f));
+        assert_non_null(strstr(list.v[0].remedy, status_and_remedy[i][1]));
+        assert_int_equal(strstr(list.v[0].remedy, "purge") != NULL, i);
+        problems_free(&list);
+        facts_free(&f);
+    }
 }
 
 /* An absent member keeps the level low, although all others run the previous release. */
@@ -601,6 +621,7 @@ int main(void)
         cmocka_unit_test(test_health_rules),
         cmocka_unit_test(test_an_outdated_cluster_is_told_of_absent_members),
         cmocka_unit_test(test_the_chart_has_remedies_that_work_in_a_pod),
+        cmocka_unit_test(test_the_chart_purges_no_claim_for_the_files_of_others),
         cmocka_unit_test(test_a_faulty_disk_explains_a_lack_of_space),
         cmocka_unit_test(test_lost_data_without_a_quorum_needs_recovery),
         cmocka_unit_test(test_counted_limits_warn_at_nine_tenths),
