@@ -3,8 +3,8 @@
  * It is an ordinary lock on the volume's root inode, which no program can take, because the kernel keeps the locks on
  * directories to itself. A mount with -o exclusive takes it, and so does a command that replaces or removes the volume
  * (admin/hold/hold.h). From LEVEL_0_13, the store refuses the changes of all other sessions in that volume. A mount
- * never releases or delegates the lock, so it lasts exactly as long as its session. The mount ends when it loses its
- * locks, and so never sends a change in another session.
+ * never delegates the lock, and releases it only once its writers have ended (mount/exclusive.h). The mount ends when
+ * it loses its locks, and so never sends their changes in another session.
  *
  * For example, A has the volume and is cut off, and B asks for it. After 10 s the leader ends the session of A through
  * the log, and B gets the lock. When A returns, the store refuses its changes, and A exits. If A opened a new session,
@@ -69,9 +69,9 @@ struct kv_takeover_result {
 
 struct kv_takeover_config {
     struct clock *clock;
-    struct kv_client *client; /* of a mount that serves no program yet, or of a command */
+    struct kv_client *client; /* With a path, it is that of a mount that serves no program yet. */
     const char *path;         /* A mount names a directory in the volume. The path must outlive the takeover. */
-    uint64_t volume;          /* A command gives the id instead. */
+    uint64_t volume;          /* A command or a running mount gives the id instead. */
     uint64_t wait_ns;         /* for a live holder to unmount. The eviction of a silent one is always awaited. */
     /* Called a few times per second while the takeover waits. Returning false cancels it. */
     bool (*is_wanted)(void *arg);
@@ -93,6 +93,8 @@ void kv_takeover_cancel(struct kv_takeover *takeover);
 /* Makes the lock client count the volume's lock as held, and poll for it. After a crash, it is one of the restored
  * locks that kv_locks_reclaim() follows. kv_locks_save() includes it. */
 void kv_locks_keep_volume(struct kv_locks *locks, uint64_t volume);
+/* Undoes that. The caller then sends kv_op_volume_release(). */
+void kv_locks_forget_volume(struct kv_locks *locks, uint64_t volume);
 
 /* Returns whether the client has lacked a leader for 10 s, and a node at one of its addresses is now part of another
  * cluster, as after `recover` (client/client_waiting.c). A volume then has another holder, or soon will. */

@@ -3,6 +3,13 @@
 #ifndef QFS_MOUNT_EXCLUSIVE_H
 #define QFS_MOUNT_EXCLUSIVE_H
 
+/* A running mount of a volume's root can also take and release the lock, so that the readers of a machine share it with
+ * a writer that comes and goes. The caller answers for there being no writer while the mount is ordinary. These virtual
+ * attributes are read, for which the kernel requires CAP_SYS_ADMIN. Earlier releases fail with ENODATA. */
+#define MOUNT_HOLD_XATTR    "trusted.quorumfs.hold" /* EAGAIN: another has the volume; EBUSY: try again */
+#define MOUNT_RELEASE_XATTR "trusted.quorumfs.release"
+#define MOUNT_USE_XATTR     "trusted.quorumfs.use" /* a struct kv_volume_use; EOPNOTSUPP below LEVEL_0_13 */
+
 struct buf;
 struct kv_op;
 struct mount;

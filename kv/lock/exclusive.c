@@ -269,3 +269,13 @@ void kv_locks_keep_volume(struct kv_locks *locks, uint64_t volume)
     kv_locks_restore(locks, &held, 0);
     kv__lock_poll_start(locks);
 }
+
+void kv_locks_forget_volume(struct kv_locks *locks, uint64_t volume)
+{
+    const struct kv_lock lock = kv_volume_lock();
+    struct lock_file *file = kv__lock_file_find(locks, volume);
+    struct lock_holder *holder = file ? kv__lock_holder_find(file, &lock) : NULL;
+    check(holder);
+    kv__lock_holder_free(file, holder);
+    kv__lock_file_run(file);
+}

@@ -8,6 +8,7 @@
 #include "base/affix.h"
 #include "fs/accounts/marks.h"
 #include "kv/promise.h"
+#include "mount/exclusive.h"
 #include "mount/activity.h"
 #include "mount/caller/owner.h"
 #include "mount/caller/program.h"
@@ -16,6 +17,7 @@
 #include "mount/ops/cached_write.h"
 #include "mount/ops/ops.h"
 #include "mount/ops/ops_locality.h"
+#include "mount/ops/ops_holding.h"
 #include "mount/ops/ops_quota.h"
 #include "mount/ops/withdrawn.h"
 #include "mount/quickstat.h"
@@ -154,6 +156,9 @@ void mount__op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t
     if (locality_is_name(slice_str(name))) return mount__locality_request(req, ino, name, size);
     if (mount__quota_name(name, &skipped)) return get_quotas(req, ino, size, skipped);
     if (strcmp(name, MOUNT_UPGRADE_XATTR) == 0) return get_virtual(req, ino, size, mount__upgrade_request);
+    if (strcmp(name, MOUNT_HOLD_XATTR) == 0) return get_virtual(req, ino, size, mount__holding_take);
+    if (strcmp(name, MOUNT_RELEASE_XATTR) == 0) return get_virtual(req, ino, size, mount__holding_release);
+    if (strcmp(name, MOUNT_USE_XATTR) == 0) return get_virtual(req, ino, size, mount__holding_tell_use);
     if (strcmp(name, FS_XATTR_CAPABILITY) == 0) mount__cached_write_expect(req, ino);
     if (!is_stored(name)) return mount__answer_err(req, -EOPNOTSUPP);
     if (refuse_access(req, ino, name, R_OK)) return;

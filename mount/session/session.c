@@ -5,6 +5,7 @@
  * unmounting, which can need answers from this very mount, runs on a thread of its own. */
 #include "mount/activity.h"
 #include "mount/exclusive.h"
+#include "mount/ops/ops_holding.h"
 #include "mount/kernel/caching.h"
 #include "mount/kernel/checks.h"
 #include "mount/kernel/mappings.h"
@@ -258,6 +259,7 @@ static void cancel_all(struct mount *m)
 void mount_free(struct mount *m)
 {
     m->ledger.head->ending = true;
+    mount__holding_stop(m);
     mount__exclusive_stop(m);
     mount__inotify_stop(m);
     mount__hints_stop(m);
