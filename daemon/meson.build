@@ -13,6 +13,7 @@ daemon_sources = files(
   'pod/duties.c',
   'pod/formation.c',
   'pod/host.c',
+  'pod/leftovers.c',
   'pod/members.c',
   'process.c',
   'standby_service.c',

@@ -314,7 +314,8 @@ reloads its identity.
 	The bytes that a scrub reads per second, at least 1M. The default is 32M.
 
 *--keep-free* _SIZE_
-	Leave this much of the filesystem of *--data* to other programs, such as 50G or 20%.
+	Leave this much of the filesystem of *--data* to other programs, such as 50G or 15.5%. The node may still
+	store data in a twentieth of the filesystem, up to 4 GiB.
 
 *--ssd-cache* _SIZE_
 	Limit the copies that *--data* keeps of small files and databases on slower data disks, or delete them with *off*.
@@ -652,7 +653,10 @@ The Helm chart runs these commands in its pods; see CONTAINERS.md.
 	Serve CSI's node service. It needs libnghttp2 and protobuf-c.
 
 *pod purge* _VOLUME_|all
-	Delete the files of a deleted claim now, or those of all deleted claims. VolumeSnapshots keep their data.
+	Delete the files of a deleted claim now, or those of all deleted claims. Snapshots keep their data.
+
+*pod purge* /_DIR_
+	Empty that directory after a restore into it has failed. It refuses to touch any other volume.
 
 ## provisioner
 

@@ -13,7 +13,9 @@
 #include "admin/client/scope.h"
 #include "admin/client/words.h"
 #include "admin/recover/export.h"
+#include "daemon/pod/pod.h"
 #include "kv/path.h"
+#include "util/text.h"
 
 enum { DEFAULT_TIMEOUT_MS = 30 * 1000, DEFAULT_STALL_MS = 10 * 60 * 1000 };
 
@@ -193,6 +195,9 @@ static void start_job(struct command *c, const char *verb)
 static int report_failure(const struct command *c)
 {
     int code = catalog_job_failed(&c->job, &c->client);
+    if (c->job.changed && getenv("KUBERNETES_SERVICE_HOST") && access(POD_TLS, F_OK) == 0)
+        return fail(code, "the restore is incomplete; run `quorumfs pod purge %s` before you retry",
+                    text_word(c->dir[0] ? c->dir : "/").text);
     return c->job.changed ? fail(code,
                                  "the restore is incomplete; empty '%s' in the cluster before you retry, and use "
                                  "`quorumfs volume delete` for any volume in it",

@@ -3,7 +3,9 @@
 
 #include <stdlib.h>
 
+#include "admin/client/address.h"
 #include "cli/volume/directory.h"
+#include "daemon/pod/leftovers.h"
 
 #define CACHE_BYTES (16 * MIB)
 
@@ -48,7 +50,7 @@ static const struct command_line command_line = {
              "       quorumfs pod ready\n"
              "       quorumfs pod control --namespace NAME [OPTIONS]\n"
              "       quorumfs pod agent --node NAME --state DIR [OPTIONS]\n"
-             "       quorumfs pod purge VOLUME|all\n"
+             "       quorumfs pod purge VOLUME|all|/DIR\n"
              "\n"
              "The Helm chart runs these commands in its pods.\n"
              "\n"
@@ -57,7 +59,8 @@ static const struct command_line command_line = {
              "  ready    exit with 0 if that member votes and has its data\n"
              "  control  manage volumes, failovers and upgrades while that member leads\n"
              "  agent    mount volumes for the kubelet\n"
-             "  purge    delete the files of a deleted claim now, or those of all deleted claims\n",
+             "  purge    delete the files of a deleted claim now, or those of all deleted claims,\n"
+             "           or all that a failed restore has left in /DIR\n",
     .options = options,
     .verbs = "setup prepare ready control agent purge",
     .operands = 1,
@@ -77,11 +80,15 @@ int cmd_pod(int argc, char **argv)
     const int code = options_parse(&command_line, argc, argv, &config, &parsed);
     if (code) return code;
     const bool purges = parsed.verb == sizeof verbs / sizeof *verbs;
-    if (purges && (!parsed.count || !driver_name_is_valid(parsed.operands[0])))
-        return usage_error("pod", "purge needs the name of a volume, such as pvc-UID, or the word all");
+    char directory[PATH_MAX];
+    const char *operand = parsed.count ? parsed.operands[0] : "";
+    const bool is_path = operand[0] == '/' && cluster_path_normalize(operand, directory);
+    if (purges && !is_path && !driver_name_is_valid(operand))
+        return usage_error("pod", "purge needs the name of a volume, such as pvc-UID, the word all, or a /DIR");
     if (!purges && parsed.count) return usage_error("pod", "only purge takes a name");
     if (!getenv("KUBERNETES_SERVICE_HOST"))
         return usage_error("pod", "this command runs only in a pod of the Helm chart; see CONTAINERS.md");
-    if (purges) return pod_purge(strcmp(parsed.operands[0], "all") == 0 ? "" : parsed.operands[0]);
+    if (purges)
+        return is_path ? leftovers_undo_restore(directory) : pod_purge(strcmp(operand, "all") == 0 ? "" : operand);
     return verbs[parsed.verb](&config);
 }

@@ -166,11 +166,9 @@ static enum grpc_status read_use(const Csi__Use *use, struct csi_request *out, s
     if (mode < 0 || mode > PODS_OF_ONE_NODE_WRITE || mode == ONE_OF_ALL_NODES_WRITES)
         return grpc_fail(why, GRPC_FAILED_PRECONDITION, "the access mode %d of CSI is not supported", (int)mode);
     if (mode == ONE_NODE_READS || mode == ALL_NODES_READ) out->flags |= MS_RDONLY;
-    const enum grpc_status status = read_filesystem(use->filesystem, out, why);
-    /* The kubelet passes only the claim's first mode, and a reader must not keep the writer out. */
-    out->exclusive = mode != ALL_NODES_WRITE && !(out->flags & MS_RDONLY);
+    out->exclusive = mode == ONE_NODE_WRITES || mode >= ONE_POD_WRITES;
     out->is_sole_pod = mode == ONE_POD_WRITES;
-    return status;
+    return read_filesystem(use->filesystem, out, why);
 }
 
 static enum grpc_status publish(const struct csi_service *s, const void *message, struct buf *why)

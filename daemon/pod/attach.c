@@ -11,16 +11,18 @@
 #include <unistd.h>
 
 #include "admin/client/cluster.h"
+#include "admin/hold/hold.h"
 #include "base/format.h"
 #include "daemon/pod/child.h"
 #include "daemon/pod/host.h"
-#include "daemon/volume/objects.h"
-#include "kv/exclusive.h"
+#include "daemon/volume/claims.h"
+#include "mount/exclusive.h"
 #include "mount/mount.h"
 #include "util/file.h"
 #include "util/listing.h"
 #include "util/mounts.h"
 #include "util/path.h"
+#include "util/text.h"
 
 #define ASK_MS     5000U
 #define STOP_MS    5000U
@@ -83,21 +85,38 @@ static void remove_mount(const struct attachment *a)
     unlink(a->identity);
 }
 
-static void remove_if_unused(const struct attachment *a)
+/* Reads an attribute of mount/exclusive.h. A mount of 0.12.0 keeps the mode that it was started with. */
+static int change_mode(const struct attachment *a, const char *name)
+{
+    return getxattr(a->point, name, NULL, 0) >= 0 || errno == ENODATA ? 0 : -errno;
+}
+
+/* Readers keep the mount, but not the volume's lock, because a writer may start on another Node. */
+static char *give_up_unused(const struct attachment *a)
 {
     const dev_t device = mount_device(a->point);
     struct mounts table = mounts_read(0);
-    bool is_used = table.n == 0;
-    for (size_t i = 0; device && i < table.n; i++)
-        is_used |= table.v[i].device == device && !path_is_within(table.v[i].point, a->config->state);
+    bool is_used = table.n == 0, is_written = table.n == 0;
+    for (const struct mounts_row *row = table.v; device && row < table.v + table.n; row++) {
+        if (row->device != device || path_is_within(row->point, a->config->state)) continue;
+        is_used = true;
+        is_written |= !row->read_only;
+    }
     mounts_free(&table);
     if (!is_used) remove_mount(a);
+    const int err = is_used && !is_written ? change_mode(a, MOUNT_RELEASE_XATTR) : 0;
+    return err && err != -ENOTCONN ? str_printf("cannot release the volume: %s", err_text(err)) : NULL;
+}
+
+static bool needs_lock(const struct csi_request *request)
+{
+    return request->exclusive && !(request->flags & MS_RDONLY);
 }
 
 static char *run_mount(const struct attachment *a, const struct csi_request *request, const char *addresses)
 {
     char *options = str_printf(OPTIONS "%s%s,cache=%" PRIu64 ",identity=%s,log=/log/%s",
-                               request->exclusive ? ",exclusive" : "", request->writeback ? ",writeback" : "",
+                               needs_lock(request) ? ",exclusive" : "", request->writeback ? ",writeback" : "",
                                a->config->cache_bytes, a->identity + a->root_length, request->volume);
     char *source = str_printf("%s:" POD_VOLUMES "/%s", addresses, request->volume);
     const char *const argv[] = {HOST_PROGRAM, "mount",
@@ -129,14 +148,50 @@ static char *ensure_mount(const struct attachment *a, const struct csi_request *
     return str_printf("the mount at %s does not propagate to the agent; make / a shared mount", a->point);
 }
 
-/* The pods of a Node share the mount, whose mode the first one has chosen. */
+static char *explain_unfinished(const struct kv_volume_use *use)
+{
+    struct buf why = {0};
+    if (use->session && !use->is_silent)
+        return str_printf("the volume is unfinished until '%s' ends", text_show(use->holder).text);
+    hold_explain(use, &why);
+    char *problem = str_printf("%s in a member's pod. " CLAIMS_UNDO_RESTORE, (const char *)why.p);
+    buf_free(&why);
+    return problem;
+}
+
+/* No pod starts on half a restore or rollback. With `is_refused`, this also names the holder of a finished volume. */
+static char *check_use(const struct attachment *a, bool is_refused)
+{
+    uint8_t bytes[XATTR_SIZE_MAX];
+    struct kv_volume_use use;
+    const ssize_t n = getxattr(a->point, MOUNT_USE_XATTR, bytes, sizeof bytes);
+    if (n < 0 && (errno == ENODATA || errno == EOPNOTSUPP)) return NULL; /* Release 0.12.0 has no such mark. */
+    if (n < 0 || !kv_volume_use_decode(slice_of(bytes, (size_t)n), &use))
+        return str_printf("the volume's mount on this Node fails: %s", err_text(n < 0 ? -errno : QE_FRAME));
+    if (use.is_unfinished) return explain_unfinished(&use);
+    if (!is_refused || !use.session) return NULL;
+    return str_printf("the mount '%s' has its volume; stop the pod there", text_show(use.holder).text);
+}
+
+/* A reader may have started the mount. */
+static char *take_lock(const struct attachment *a)
+{
+    const int err = change_mode(a, MOUNT_HOLD_XATTR);
+    char *problem = err ? check_use(a, true) : NULL;
+    return err && !problem
+               ? str_printf("cannot take the volume: %s", err == -EAGAIN ? "another Node has it" : err_text(err))
+               : problem;
+}
+
+/* The pods of a Node share the mount, whose options the first one has chosen. */
 static char *check_mount(const struct attachment *a, const struct csi_request *request)
 {
-    if (request->flags & MS_RDONLY) return NULL;
+    char *problem = check_use(a, false);
+    if (problem || request->flags & MS_RDONLY) return problem;
     if (driver_mount_has_writeback(a->point) != request->writeback)
         return str_printf("other pods of this Node use the volume %s the mount option writeback; stop them first",
                           request->writeback ? "without" : "with");
-    if (request->exclusive) return NULL;
+    if (request->exclusive) return take_lock(a);
     const int err = getxattr(a->point, KV_EXCLUSIVE_XATTR, NULL, 0) < 0 ? -errno : 0;
     if (err) return err == -ENODATA ? NULL : str_printf("the volume's mount on this Node fails: %s", err_text(err));
     return str_printf("the volume is exclusive, so ReadWriteMany cannot write to it. Use ReadWriteOnce, or run "
@@ -188,7 +243,7 @@ static char *attach(const struct attachment *a, const struct csi_request *reques
     if (!problem) problem = check_mount(a, request);
     const int err = problem ? 0 : bind_to(a, request);
     if (err) problem = str_printf("cannot mount the volume at %s: %s", request->target, err_text(err));
-    if (problem) remove_if_unused(a);
+    if (problem) free(give_up_unused(a));
     return problem;
 }
 
@@ -294,16 +349,14 @@ static enum grpc_status publish(const struct pod_config *config, const struct cs
     return is_missing ? GRPC_NOT_FOUND : status;
 }
 
-/* A repetition keeps its mount, although release 0.12.0 may have given a reader the exclusive one. */
 enum grpc_status attach_publish(void *config, const struct csi_request *request, struct buf *why)
 {
     struct csi_request former = *request;
     json_t *saved = load_request(config, &former);
     const bool is_same = former.flags == request->flags && former.writeback == request->writeback &&
-                         (former.exclusive == request->exclusive || (request->flags & MS_RDONLY));
+                         former.exclusive == request->exclusive;
     json_decref(saved);
-    former.identity = request->identity;
-    if (is_same && !has_rival(config, request, true)) return publish(config, &former, why);
+    if (is_same && !has_rival(config, request, true)) return publish(config, request, why);
     return grpc_fail(why, GRPC_ALREADY_EXISTS, "%s has %s; start the pod again", request->target,
                      is_same ? "another volume" : "this volume with another access mode or other mountOptions");
 }
@@ -325,7 +378,7 @@ enum grpc_status attach_unpublish(void *config, const struct csi_request *reques
         problem = open_attachment(config, request->volume, exclusive, &a);
         const int err = problem ? 0 : detach(request->target);
         if (err) problem = str_printf("cannot remove %s: %s", request->target, err_text(err));
-        if (!problem) remove_if_unused(&a);
+        if (!problem) problem = give_up_unused(&a);
         close_attachment(&a);
     }
     return conclude(problem, why);

@@ -1,5 +1,5 @@
 /* attach.h - the mounts behind the CSI service. A Node has one for each volume that its pods use, and binds it to each
- * pod's directory.
+ * pod's directory. The mount of a ReadWriteOnce volume is exclusive only while one of those pods can write.
  *
  * All state is in the kernel's mount table and in the root directory of host.h, so the agent can restart at any time.
  * Calls may run in several processes at once. Their argument is a struct pod_config. */

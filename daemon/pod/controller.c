@@ -16,6 +16,7 @@
 #include "daemon/pod/child.h"
 #include "daemon/pod/duties.h"
 #include "daemon/pod/formation.h"
+#include "daemon/pod/leftovers.h"
 #include "daemon/pod/members.h"
 #include "daemon/volume/api_watch.h"
 #include "daemon/volume/attempt.h"
@@ -335,7 +336,9 @@ static struct provisioner_config provisioner_settings(const char *namespace, uin
 int pod_purge(const char *volume)
 {
     const struct provisioner_config config = provisioner_settings("", 0);
-    return provisioner_purge(&config, volume);
+    const int code = provisioner_purge(&config, volume);
+    if (!code) leftovers_note_snapshots();
+    return code;
 }
 
 static void start_provisioner(struct controller *c)

@@ -178,22 +178,53 @@ static bool is_ignored(const json_t *claim, const char *volume)
     return found;
 }
 
+/* Returns whether the policy Retain keeps the volume of a deleted claim, and nobody has given it to another claim. A
+ * claim with a dataSource has said which data it wants. */
+static bool is_retained_for(const json_t *persistent, const json_t *claim)
+{
+    const bool is_reserved =
+        object_has(persistent, "spec claimRef namespace", object_text(claim, "metadata namespace")) &&
+        object_has(persistent, "spec claimRef name", object_text(claim, "metadata name"));
+    const bool is_doomed = object_has(persistent, "spec persistentVolumeReclaimPolicy", "Delete") &&
+                           !object_has(persistent, "spec claimRef uid", "");
+    return (is_reserved || object_has(persistent, "spec claimRef name", "")) && !is_doomed &&
+           !contents_has_source(claim);
+}
+
+static bool is_unfinished(const json_t *volume) { return json_is_true(object_get(volume, "Unfinished")); }
+
+/* Returns what gives the claim that volume. `annotate` is the start of the command that annotates the claim. */
+static char *way_to_use(const struct plan *p, const json_t *claim, const char *volume, const char *annotate)
+{
+    if (is_unfinished(json_object_get(p->state->volumes, volume)))
+        return str_printf("first let its restore end, or follow `quorumfs status`%s",
+                          p->state->csi_namespace ? " in a member's pod. " CLAIMS_UNDO_RESTORE : "");
+    if (!json_object_get(p->persistent, volume)) return str_printf("run `%s " ADOPT "=%s`", annotate, volume);
+    return str_printf(
+        "run `kubectl patch pv %s --type=merge -p '{\"spec\":{\"claimRef\":{\"namespace\":\"%s\",\"name\":"
+        "\"%s\",\"uid\":null}}}'`",
+        volume, object_text(claim, "metadata namespace"), object_text(claim, "metadata name"));
+}
+
 static void offer_choices(struct plan *p, const json_t *claim, const char *all, const char *one)
 {
     const char *ignored = object_text(claim, "metadata annotations " IGNORE);
     char *command = str_printf("kubectl -n %s annotate --overwrite pvc %s", object_text(claim, "metadata namespace"),
                                object_text(claim, "metadata name"));
+    char *way = way_to_use(p, claim, one, command);
     emit(p, CLAIMS_REFUSE,
-         json_sprintf("an earlier claim of this name had %s in %s. To use that data, run `%s " ADOPT
-                      "=%s`. To leave it "
-                      "there and get a new volume, run `%s " IGNORE "=%s%s%s`",
-                      all, p->state->directory, command, one, command, ignored, ignored[0] ? "," : "", all));
+         json_sprintf(
+             "an earlier claim of this name had %s in %s. To use that data, %s. To leave it there and get a new "
+             "volume, run `%s " IGNORE "=%s%s%s`",
+             all, p->state->directory, way, command, ignored, ignored[0] ? "," : "", all));
+    free(way);
     free(command);
 }
 
 /* If Kubernetes has lost its objects, a claim returns with its old name but a new uid. It gets the volume that it had
  * if that is the only one and was imported, or if its owner chooses it. The owner also chooses between that volume and
- * a VolumeSnapshot. Sets *name to that volume. Returns false after refusing the step, because the claim must not get an
+ * a VolumeSnapshot. A retained volume has a PersistentVolume, which only Kubernetes can bind, and an unfinished one is
+ * not ready. Sets *name to the volume. Returns false after refusing the step, because the claim must not get an
  * empty volume in silence. */
 static bool find_former(struct plan *p, const json_t *claim, const char **name)
 {
@@ -203,19 +234,22 @@ static bool find_former(struct plan *p, const json_t *claim, const char **name)
     unsigned count = 0;
     json_object_foreach((json_t *)p->state->volumes, other, volume)
     {
-        if (!had_claim(volume, claim) || strchr(other, '/') || json_object_get(p->persistent, other)) continue;
+        const json_t *persistent = json_object_get(p->persistent, other);
+        if (!had_claim(volume, claim) || strchr(other, '/') || (persistent && !is_retained_for(persistent, claim)))
+            continue;
         if (chosen[0] ? strcmp(other, chosen) != 0 : strcmp(other, *name) == 0 || is_ignored(claim, other)) continue;
         buf_printf(&all, "%s%s", count++ ? "," : "", other);
         found = other;
     }
-    const bool adopts = count == 1 && (chosen[0] || (is_restored(json_object_get(p->state->volumes, found)) &&
-                                                     !contents_finds_snapshot(p->state, claim)));
+    volume = count == 1 ? json_object_get(p->state->volumes, found) : NULL;
+    const bool is_ready = volume && !is_unfinished(volume) && !json_object_get(p->persistent, found);
+    const bool adopts = is_ready && (chosen[0] || (is_restored(volume) && !contents_finds_snapshot(p->state, claim)));
     if (adopts)
         *name = found;
-    else if (chosen[0])
-        refuse(p, "the annotation " ADOPT " names no volume that had a claim of this name and has no PersistentVolume");
     else if (count)
         offer_choices(p, claim, (const char *)all.p, found);
+    else if (chosen[0])
+        refuse(p, "the annotation " ADOPT " names no volume that had a claim of this name and has no other claim");
     buf_free(&all);
     return adopts || (!count && !chosen[0]);
 }

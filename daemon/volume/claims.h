@@ -21,6 +21,7 @@
 
 #define CLAIMS_PENDING_CLONE "pending clone"
 #define CLAIMS_REREAD_MS     600000U
+#define CLAIMS_UNDO_RESTORE  "There, `quorumfs pod purge /DIR` undoes a restore into /DIR"
 
 /* The three lists must have been read in this order. */
 struct claims_state {

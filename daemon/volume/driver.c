@@ -14,6 +14,7 @@
 
 #include "admin/client/scope.h"
 #include "admin/client/volumes.h"
+#include "admin/hold/hold.h"
 #include "daemon/volume/purge.h"
 #include "daemon/volume/saved.h"
 #include "kv/proto/unscheduled.h"
@@ -430,6 +431,17 @@ static json_t *retire(struct call *c)
     return err && err != -ENOENT ? failure(c, err) : json_object();
 }
 
+/* The cluster keeps only exclusive mounts from half a restore. */
+static json_t *refuse_unfinished(struct call *c, uint64_t volume)
+{
+    struct buf why = {0};
+    const bool knows = hold_explain_refusal(c->volumes.client.loop, c->volumes.client.kv, volume, true, &why);
+    json_t *reply =
+        driver_error("volume %s is not ready: %s", c->name, knows ? (const char *)why.p : "it is unfinished");
+    buf_free(&why);
+    return reply;
+}
+
 /* The inode number proves that the local path leads to the volume, and that the mount process is alive. */
 static json_t *mountpoint(struct call *c)
 {
@@ -437,6 +449,7 @@ static json_t *mountpoint(struct call *c)
     struct stat st;
     int err = find(c, &volume);
     if (err) return failure(c, err);
+    if (c->verb == DRIVER_MOUNT && volume.unfinished && !volume.exclusive) return refuse_unfinished(c, volume.id);
     json_t *path = local_path(c, c->name);
     err = stat(json_string_value(path), &st) ? -errno : st.st_ino == volume.id ? 0 : -ESTALE;
     if (!err) return note_exclusive(c, &volume, json_pack("{so}", "Mountpoint", path));
@@ -632,6 +645,7 @@ static int add_description(struct call *c, const char *name, const struct fs_vol
     if (err) return err == -ENOENT ? 0 : err;
     json_object_set_new(description, "Size", json_integer((json_int_t)v->limit.bytes));
     json_object_set_new(description, "Empty", json_boolean(v->used.files == 0));
+    json_object_set_new(description, "Unfinished", json_boolean(v->unfinished));
     json_object_set_new(volumes, name, description);
     return saved_describe(&c->volumes, json_object_get(c->request, "Saved"), name, v, description);
 }

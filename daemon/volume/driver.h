@@ -41,10 +41,10 @@ enum driver_verb {
     DRIVER_LIST,
     DRIVER_PROTECT, /* only closes that directory, and has no request */
     /* The remaining verbs are the provisioner's. A label is a text that is stored with a volume. */
-    /* The reply's Volumes maps each name to its Id, Label, Size, Empty and, if it is removed, its ctime Changed.
-     * Reading the Label and Changed recalls a lease, so they are copied from those Volumes that the request has
-     * with the same Id and Size. A volume that is removed and empty, or whose present or former name is a key of the
-     * request's Saved, also has the members of saved_describe(). */
+    /* The reply's Volumes maps each name to its Id, Label, Size, Empty, Unfinished and, if it is removed, its ctime
+     * Changed. Reading the Label and Changed recalls a lease, so they are copied from those Volumes that the request
+     * has with the same Id and Size. A volume that is removed and empty, or whose present or former name is a key of
+     * the request's Saved, also has the members of saved_describe(). */
     DRIVER_SURVEY,
     DRIVER_LABEL,  /* sets the Label */
     DRIVER_SAVE,   /* takes the Snapshot of the volume, unless it exists */

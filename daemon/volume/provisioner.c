@@ -291,7 +291,7 @@ static void plan(struct provisioner *p, void (*take)(void *arg, const struct cla
 static char *list_all(struct provisioner *p)
 {
     char *problem = list_objects(p, "sc,pvc,pv", p->objects), *further = NULL;
-    if (problem || p->purged) return problem;
+    if (problem) return problem;
     if (p->config->csi_namespace)
         further = list_objects(p, CONTENTS ",volumesnapshots." CONTENTS_GROUP, p->objects);
     else if (claims_need_nodes(p->objects))
@@ -411,6 +411,22 @@ int provisioner_run(const struct provisioner_config *config)
     return finish(&p, EXIT_OK);
 }
 
+/* The snapshot-controller would keep a VolumeSnapshot whose snapshot a command has deleted. */
+static void explain_snapshots(const struct provisioner *p, const char *volume, json_t *snapshots)
+{
+    const char *name;
+    json_t *snapshot;
+    json_object_foreach(snapshots, name, snapshot)
+    {
+        if (object_find(p->objects, "VolumeSnapshotContent", name))
+            notice("%s is empty, but keeps its space until you delete the VolumeSnapshot of the content %s", volume,
+                   name);
+        else
+            notice("%s is empty, but keeps its space until you run `quorumfs snapshot delete %s --volume %s/%s`",
+                   volume, text_word(name).text, p->config->driver.directory, volume);
+    }
+}
+
 /* Returns whether the survey has a volume that is to be purged, and sets *code if one has kept something. */
 static bool check_purged(const struct provisioner *p, int *code)
 {
@@ -428,7 +444,7 @@ static bool check_purged(const struct provisioner *p, int *code)
             *code = fail(EXIT_FAILED, "%s keeps its files, because a PersistentVolume refers to it or it has no label",
                          name);
         else if (json_object_size(object_get(volume, "Snapshots")))
-            notice("%s is empty, but its snapshots keep their space until you delete its VolumeSnapshots", name);
+            explain_snapshots(p, name, object_get(volume, "Snapshots"));
     }
     return found;
 }

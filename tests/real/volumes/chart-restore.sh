@@ -3,6 +3,8 @@
 # A new installation of the chart is empty, so that it takes a whole backup. The claims then find their volumes.
 # shellcheck source=tests/real/lib/chart_fixture.sh
 . "$TOP/tests/real/lib/chart_fixture.sh"
+# shellcheck source=tests/real/lib/remedy.sh
+. "$TOP/tests/real/lib/remedy.sh"
 export QUORUMFS_CLUSTER=$C
 has_schedule() { q snapshot schedule | grep -e '--hourly 24'; }
 install_chart() {
@@ -18,6 +20,7 @@ install_chart
 add_claim db ReadWriteOnce
 until_ok 90 test -e secrets/pvc-db
 as_claim db kv put file precious
+as_claim db kv put large "$(head -c 75000 /dev/urandom | base64)"
 say "a full cluster could not create the directory for deleted claims"
 until_ok 60 grep 'pvc-db: bound' "$D/log/controller"
 q backup all.tar
@@ -25,7 +28,15 @@ tar -tf all.tar | grep kubernetes/.removed
 stop_pod
 
 install_chart
+say "a claim waits for half a restore, which the advised command undoes"
+remedy=$(head -c -60000 all.tar | q restore - 2>&1) || true
+add_claim db ReadWriteOnce null early
+until_ok 60 grep 'had pvc-db .*let its restore end' "$D/log/controller"
+refute test -e secrets/pvc-db
+kubectl delete pvc db
+follow 'pod purge'
 q restore all.tar
+expect 1 'nothing was deleted' q pod purge /
 q volume export | q volume import
 add_claim db ReadWriteOnce null second
 until_ok 90 test -e secrets/pvc-db

@@ -4,6 +4,8 @@
 # `pod purge` frees a deleted claim, and a missing source gives no volume. The case plays the snapshot-controller.
 # shellcheck source=tests/real/lib/chart_fixture.sh
 . "$TOP/tests/real/lib/chart_fixture.sh"
+# shellcheck source=tests/real/lib/remedy.sh
+. "$TOP/tests/real/lib/remedy.sh"
 mkdir -p secrets
 : >label
 start_pod
@@ -45,8 +47,13 @@ say "the snapshot outlives its claim and that claim's files"
 expect 1 'pvc-db stays' q pod purge pvc-db
 expect 4 'no volume pvc-typo' q pod purge pvc-typo
 q snapshot schedule --volume /kubernetes/pvc-db --hourly 1
+q snapshot create own --volume /kubernetes/pvc-db
+q snapshot create whole
 kubectl delete pvc db
-expect 0 'until you delete its VolumeSnapshots' q pod purge pvc-db
+remedy=$(q pod purge pvc-db 2>&1)
+for text in 'the VolumeSnapshot of the content content$' 'snapshots of the cluster keep'; do grep "$text" <<<"$remedy"; done
+follow 'snapshot delete own'
+q snapshot delete whole
 refute is_removed db
 add_claim late ReadWriteOnce "$SNAPSHOT"
 await_claim late

@@ -15,7 +15,7 @@ command -v kube-apiserver >/dev/null || skip "this case runs with scripts/test -
 export LAB=$WORK/lab TOOLS
 TOOLS=$(dirname "$(command -v kube-apiserver)")/..
 PATH=$TOOLS/bin:$PATH
-needs kubelet kubectl helm etcd containerd runc busybox curl psql prometheus
+needs kubelet kubectl helm etcd containerd runc busybox curl psql prometheus sqlite3
 lab() { "$TOP/tests/kubernetes/lab" "$@"; }
 teardown() { lab down; }
 
@@ -32,7 +32,7 @@ OLD=$("$TOP/tests/real/old/build.sh" 0.12.0)
 mkdir built
 "$TOP/tests/kubernetes/build" "$QFS" built "$OLD"
 try "n1 n2 n3" install_previous upgrade_previous absent_disk
-try "n1 n2" install upgrade_pauses move_state absent_disks
-try n1 install upgrade_pauses claims add_member remove_member reboot
+try "n1 n2" install reader upgrade_pauses move_state absent_disks
+try n1 install upgrade_pauses images claims add_member remove_member reboot
 try "n1 n2 n3" install rights grow operate snapshots fill prometheus upgrade upgrade_waits delete_pods kill_containers \
     kill_mounts kill_guards drain crash cut_off stop_kubelet reboot shutdown lose_disk reinstall twenty_volumes members data_disks

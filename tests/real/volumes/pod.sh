@@ -228,14 +228,65 @@ ok UnpublishVolume a
 ok UnpublishVolume b
 grep -q three /run/kubelet/pods/c/mount/file
 
+say "a reader shares the mount of its node's writer in any order, and never keeps the volume"
+ok UnpublishVolume c
+mkdir elsewhere
+is_shared() { [ "$(stat -c %d $A)" = "$(stat -c %d $B)" ]; }
+ok PublishVolume b $ONE_WRITER db.pem ro
+exec 5<$B/file
+is_free
+for _ in 1 2; do
+    ok PublishVolume a $ONE_WRITER db.pem
+    is_shared
+    expect 0 db.exclusive holder
+    expect 1 Read-only touch $B/file
+    kill -KILL "$(mount_pid)" # Its successor keeps the lock, and can release it.
+    echo here >>$A/file
+    expect 0 db.exclusive holder
+    ok UnpublishVolume a
+    is_free
+    q mount -o exclusive --pidfile "$WORK/elsewhere.pid" $C:/kubernetes/db "$WORK/elsewhere"
+    echo there >>elsewhere/file
+    [ "$(tail -2 /proc/$$/fd/5 | xargs)" = "here there" ]
+    umount elsewhere
+done
+exec 5<&-
+ok UnpublishVolume b
+ok PublishVolume a $ONE_WRITER db.pem
+ok PublishVolume b $ONE_WRITER db.pem ro
+is_shared
+ok UnpublishVolume b
+expect 0 db.exclusive holder
+
+say "no pod starts on half a restore, which a command can undo"
+ok UnpublishVolume a
+mkdir tables
+head -c 2M /dev/urandom | split -b 256K - tables/
+tar -cf tables.tar tables
+q kv put -C $C kubernetes/other/kept kept
+VOLUME=other ok PublishVolume d $WRITERS other.pem
+remedy=$(head -c 1M tables.tar | q restore -C $C - --to /kubernetes/other/part 2>&1) || true
+for mode in $WRITERS $READERS; do
+    VOLUME=other expect 0 'grpc-status: 9.*is unfinished: a restore into /kubernetes/other/part' csi PublishVolume c "$mode" other.pem
+done
+refute test -e /run/kubelet/pods/c/mount
+for path in / /kubernetes/other /kubernetes/db; do expect 1 'nothing was deleted' q pod purge $path; done
+follow 'pod purge'
+q restore -C $C tables.tar --to /kubernetes/other/part
+VOLUME=other ok PublishVolume c $WRITERS other.pem
+diff -r tables /run/kubelet/pods/c/mount/part/tables
+expect 0 kept cat /run/kubelet/pods/c/mount/kept
+for pod in c d; do VOLUME=other ok UnpublishVolume $pod; done
+
 say "the last pod gives the volume up, and another node keeps it"
 ok UnpublishVolume c
-ok UnpublishVolume c
 until_ok 5 is_free
-mkdir elsewhere
 q mount -o exclusive --pidfile "$WORK/elsewhere.pid" $C:/kubernetes/db "$WORK/elsewhere"
+ok PublishVolume b $ONE_WRITER db.pem ro
 expect 0 'grpc-status: 9.*elsewhere. has its volume' csi PublishVolume a $ONE_WRITER db.pem
 refute test -e $A
+grep -q there $B/file
+ok UnpublishVolume b
 
 say "the pod of a lost Node stays while its mount is heard"
 cat >lost <<'J'

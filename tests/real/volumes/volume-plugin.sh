@@ -3,6 +3,7 @@
 # Podman creates, mounts and removes volumes through the plugin, which hands out no path without a working mount.
 . "$TOP/tests/real/lib/lib.sh"
 . "$TOP/tests/real/lib/admin.sh"
+. "$TOP/tests/real/lib/remedy.sh"
 needs podman runc curl systemd-socket-activate
 isolate
 up
@@ -50,6 +51,14 @@ expect 0 'other limits' call VolumeDriver.Create '{"Name": "data", "Opts": {"siz
 expect 0 '^\{"Volumes":\[\{"Name":"data",[^}]*\}\]\}$' call VolumeDriver.List
 for body in '{"Name": "../x"}' '{"Name": 1}' '[]' 'x' ''; do expect 0 'needs a Name' call VolumeDriver.Mount "$body"; done
 expect 0 'no such volume' call VolumeDriver.Mount '{"Name": "missing"}'
+
+say "no container starts on half a restore"
+rm "$P/volumes/data/big"
+expect 1 'is incomplete' q restore -C "$D" - --to /volumes/data/part < <(tar -c -C "$TOP" docs | head -c 100K)
+remedy=$(call VolumeDriver.Mount '{"Name": "data"}')
+grep 'Err.*is unfinished: a restore into /volumes/data/part' <<<"$remedy"
+QUORUMFS_CLUSTER=$D follow 'volume release'
+expect 0 Mountpoint call VolumeDriver.Mount '{"Name": "data"}'
 
 say "no path without a working mount"
 expect 32 busy umount -f "$P" 9<"$P/volumes/data/file" # aborts the busy mount and leaves it in place

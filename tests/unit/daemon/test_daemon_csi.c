@@ -196,7 +196,7 @@ static void test_options(void **state)
     p.flag = "noexec";
     assert_int_equal(publish(p), GRPC_OK);
     assert_int_equal(seen.flags, MS_RDONLY | MS_NOEXEC);
-    assert_false(seen.exclusive || seen.writeback);
+    assert_true(seen.exclusive && !seen.writeback);
     p.flag = "writeback";
     assert_int_equal(publish(p), GRPC_OK);
     assert_true(seen.writeback);

@@ -407,6 +407,39 @@ static void test_a_claim_waits_for_a_choice_about_its_former_volume(void **state
     assert_true(object_lists(persistent, "spec mountOptions", "writeback"));
 }
 
+static void test_a_claim_waits_for_a_choice_about_its_retained_volume(void **state)
+{
+    json_t *claim = add_waiting_claim("null");
+    json_t *persistent =
+        add("{'kind': 'PersistentVolume', 'metadata': {'name': 'pvc-a'}, 'status': {'phase': 'Released'}, "
+            "'spec': {'persistentVolumeReclaimPolicy': 'Retain', 'claimRef': {'namespace': 'apps', "
+            "'name': 'db', 'uid': 'old'}}}");
+    SURVEY("{'pvc-a': {'Label': 'bound apps/db'}}");
+    expect_refused("kubectl patch pv pvc-a");
+    set(claim, "metadata annotations", "quorumfs/adopt", "pvc-a");
+    expect_refused("kubectl patch pv pvc-a");
+    set(claim, "metadata annotations", "quorumfs/adopt", "");
+    set(persistent, "spec", "persistentVolumeReclaimPolicy", "Delete");
+    expect_step(CLAIMS_CREATE_VOLUME);
+    set(persistent, "spec claimRef", "uid", ""); /* Kubernetes is about to bind it. */
+    expect_refused("quorumfs/ignore=pvc-a`");
+    set(persistent, "spec claimRef", "name", "other");
+    expect_step(CLAIMS_CREATE_VOLUME);
+    json_object_del(object_get(persistent, "spec"), "claimRef");
+    expect_refused("quorumfs/ignore=pvc-a`");
+    set(claim, "metadata annotations", "quorumfs/ignore", "pvc-a");
+    expect_step(CLAIMS_CREATE_VOLUME);
+}
+
+static void test_a_claim_adopts_no_unfinished_volume(void **state)
+{
+    json_t *claim = add_waiting_claim("null");
+    SURVEY("{'pvc-a': {'Label': 'restored apps/db', 'Unfinished': true}}");
+    expect_refused("let its restore end");
+    set(claim, "metadata annotations", "quorumfs/adopt", "pvc-a");
+    expect_refused("let its restore end");
+}
+
 static void test_an_imported_volume_does_not_stand_in_for_a_snapshot(void **state)
 {
     add_waiting_claim("{'apiGroup': 'snapshot.storage.k8s.io', 'kind': 'VolumeSnapshot', 'name': 'v'}");
@@ -544,6 +577,8 @@ int main(void)
         cmocka_unit_test_teardown(test_a_claim_waits_for_a_choice_about_its_former_volume, reset),
         cmocka_unit_test_teardown(test_a_heartbeat_of_a_node_wakes_nobody, reset),
         cmocka_unit_test_teardown(test_each_label_is_read_again_after_some_time, reset),
+        cmocka_unit_test_teardown(test_a_claim_waits_for_a_choice_about_its_retained_volume, reset),
+        cmocka_unit_test_teardown(test_a_claim_adopts_no_unfinished_volume, reset),
         cmocka_unit_test_teardown(test_an_imported_volume_does_not_stand_in_for_a_snapshot, reset),
         cmocka_unit_test_teardown(test_the_label_follows_the_bound_claim, reset),
         cmocka_unit_test_teardown(test_a_populator_serves_its_claim, reset),
