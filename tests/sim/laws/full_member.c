@@ -140,3 +140,17 @@ struct laws_recovery laws_try_recovery_of(const struct sim_server *s, const stru
     sim_remains_close(&t.remains);
     return t.result;
 }
+
+bool laws_was_assigned_all(const struct sim_server *s, uint64_t index)
+{
+    struct trial t = {.server = s, .result.assigned_all = true};
+    sim_remains_copy(&t.remains, s);
+    struct laws_survivors *run = laws_survivors_begin(t.remains.world);
+    struct survivor *copy = open_copy(&t, run);
+    check(survivor_replay(copy, min_u64(index, copy->last)) == EXIT_OK);
+    t.state = copy->state;
+    kv_offline_ranges(t.state, note_assignment, &t);
+    laws_survivors_end(run, false);
+    sim_remains_close(&t.remains);
+    return t.result.assigned_all;
+}

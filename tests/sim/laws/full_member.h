@@ -18,5 +18,7 @@ struct laws_recovery {
 struct laws_recovery laws_try_recovery(const struct sim_server *s);
 /* The same, but of a mixed band it compares only these ranges. */
 struct laws_recovery laws_try_recovery_of(const struct sim_server *s, const struct ranges *documents);
+/* Returns whether the state after this entry assigns all its data to the server. */
+bool laws_was_assigned_all(const struct sim_server *s, uint64_t index);
 
 #endif

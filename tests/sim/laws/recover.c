@@ -187,11 +187,18 @@ static bool admits_incomplete_state(const struct laws_machine *m)
     return status.no_complete_state;
 }
 
+/* It counts as a full member only because the bands that it lacked have been deleted since it fell behind. */
+static bool was_partial(const struct laws_machine *m)
+{
+    const struct fallback *kept = &m->server->node->data->fallback;
+    return kept->state == FALLBACK_KEPT && !laws_was_assigned_all(m->server, kept->index);
+}
+
 /* Only a fault can keep data from a member. Its status then has to warn of that. */
 static void judge(struct laws *w, struct laws_machine *m)
 {
     const struct laws_recovery r = laws_try_recovery_of(m->server, &w->documents);
-    if (!r.assigned_all) return;
+    if (!r.assigned_all || (r.unreadable_bytes && was_partial(m))) return;
     w->recovered_all |= r.intact_bytes && !r.unreadable_bytes;
     uint64_t expired = m->small ? laws_expired_snapshots(w) : 0; /* for space, which law 2 judges */
     if (r.has_whole_snapshot) m->expired_before = expired;
