@@ -118,7 +118,7 @@ void laws_read_everything(struct laws *w)
     laws_read_tree(w, 0, seen);
     while (laws_model_next_snapshot(w->model, &snapshot)) {
         manual += !snapshot.volume && omap_get(w->model->manual, snapshot.name, &(struct slice){0});
-        laws_read_tree(w, snapshot.id, seen);
+        if (snapshot.kind != KV_SNAPSHOT_HIDDEN) laws_read_tree(w, snapshot.id, seen);
     }
     if (manual != omap_count(w->model->manual)) laws_broken(w, LAW_NO_HARM, "a manual snapshot has vanished");
     omap_free(seen);
