@@ -184,7 +184,10 @@ struct fs_tally kv__snapshots_expendable_data(void *server)
     return kv__expendable_data(s->expiry->expendable);
 }
 
-uint64_t kv__snapshots_reclaim_until(const struct kv_server *s) { return s->expiry->reclaim_until; }
+uint64_t kv__snapshots_reclaim_until(const struct kv_server *s, uint64_t since)
+{
+    return s->expiry->expired_at >= since ? s->expiry->reclaim_until : 0;
+}
 
 bool kv__snapshots_may_help(struct kv_server *s)
 {

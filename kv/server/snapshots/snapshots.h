@@ -14,8 +14,9 @@ void kv__snapshots_tick(struct kv_server *s);
 void kv__snapshots_free(struct kv_server *s);
 struct kv__expendable_count kv__snapshots_expendable(const struct kv_server *s);
 struct fs_tally kv__snapshots_expendable_data(void *server); /* see kv__expendable_data() */
-/* Returns the time by which the nodes should have reused the space of deleted snapshots. */
-uint64_t kv__snapshots_reclaim_until(const struct kv_server *s);
+/* Returns the time by which the nodes should have reused the space of deleted snapshots, or 0 if none has been deleted
+ * for lack of space since that time. */
+uint64_t kv__snapshots_reclaim_until(const struct kv_server *s, uint64_t since);
 /* Returns false if snapshots retain nothing, and if no deleted one is about to give space back. */
 bool kv__snapshots_may_help(struct kv_server *s);
 /* Handles a permitted change that lacks so many bytes. Returns true if it should wait and be tried again.

@@ -267,8 +267,9 @@ static void consider_orphans(struct applicant *a, struct prospects *p)
 static void consider_reuse(const struct applicant *a, struct prospects *p)
 {
     struct kv_server *s = a->server;
-    /* The deletion of a snapshot starts the wait again, or it could be in vain for a change that has waited long. */
-    bool patient = time_waited(a) < REUSE_NS || a->now < kv__snapshots_reclaim_until(s);
+    /* A snapshot that is deleted for space starts the wait again, or it could be in vain for a change that has waited
+     * long. One that merely leaves its schedule does not, because the next may follow every few seconds. */
+    bool patient = time_waited(a) < REUSE_NS || a->now < kv__snapshots_reclaim_until(s, a->now - time_waited(a));
     const bool has_room = p->lack.may_fit && !p->balance.placing;
     const bool moves = kv__reclaim_may_free(kv__defrag_reclaim(s), p->useful);
     p->frees = moves || p->balance.rearranging || fs_unswept(&s->store->fs) || kv__defrag_may_free(s, a->op->ino);

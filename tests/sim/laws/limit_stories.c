@@ -176,7 +176,33 @@ static void holder_of_lost_snapshot_data_stays(uint64_t seed)
     story_end(w);
 }
 
+/* Each turn of the schedule frees data, whose space the other programs take at once. */
+static void rotating_snapshots_do_not_prolong_a_wait(uint64_t seed)
+{
+    enum { TURNS = 8, TURN_MS = 10000 };
+    struct laws *w = story_begin(seed, "000", 3, 0);
+    REQUIRE(w, !laws_set_schedule(w, (struct kv_schedule){.every_s = 10, .keep[KV_SNAPSHOT_EVERY] = TURNS}));
+    for (unsigned turn = 0; turn < TURNS; turn++) {
+        story_write(w, 4 * FILE_BYTES);
+        laws_sleep(w, TURN_MS - laws_now(w) % TURN_MS + TURN_MS / 2);
+        while (w->nfiles) REQUIRE(w, laws_delete(w, w->files) == 0);
+    }
+    for (unsigned id = 1; id <= 3; id++) story_strike(w, id, FAULT_NO_SPACE);
+    laws_restart_together(w);
+    laws_sleep(w, 3000);
+    for (unsigned refusals = 0, writes = 0; refusals < 2; writes++) {
+        const uint64_t begun = laws_now(w);
+        const int err = laws_write(w, FILE_BYTES);
+        REQUIRE(w, writes < 100 && (!err || err == -ENOSPC) && laws_now(w) - begun < TURN_MS * 3 / 2);
+        refusals += err != 0;
+    }
+    REQUIRE(w, fs_snapshot_totals(&w->model->store->fs).retained > 0);
+    laws_end_faults(w, UINT64_MAX);
+    story_end(w);
+}
+
 const struct story limit_stories[] = {
+    {STORY(rotating_snapshots_do_not_prolong_a_wait)},
     {STORY(removal_cannot_know_of_unscrubbed_damage)},
     {STORY(removal_does_not_wait_for_a_rebuild)},
     {STORY(only_store_of_a_former_cluster_is_reported)},
