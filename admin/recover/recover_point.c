@@ -27,9 +27,18 @@ int recover_replay(const struct recover_log *r, uint64_t last, struct kv_offline
     return err;
 }
 
+/* A member is not meant to have all columns of a parity volume. Their absence must neither make a state incomplete, nor
+ * keep the other files from a complete one. */
+static bool is_dispensable(const struct shortfall *s, uint64_t index, uint32_t off)
+{
+    struct band band;
+    return !s->r->others_return && kv_offline_band_at(s->state, index, off, &band) && band.kept_code.mixed;
+}
+
 static void count_in_entry(void *ctx, uint32_t off, uint32_t len)
 {
     struct shortfall *s = ctx;
+    if (is_dispensable(s, s->first, off)) return;
     s->bytes += s->r->absent(s->r->arg, s->state, (struct node_range){s->first, off, len});
 }
 
@@ -44,13 +53,10 @@ static void count_in_state(void *ctx, uint64_t index, uint32_t off, uint32_t len
 {
     struct shortfall *s = ctx;
     struct band band;
-    if (index > s->last || log_has(s->r->log, index, off, len)) return;
+    if (index > s->last || log_has(s->r->log, index, off, len) || is_dispensable(s, index, off)) return;
     const uint32_t absent = s->r->absent(s->r->arg, s->state, (struct node_range){index, off, len});
-    const bool is_placed = kv_offline_band_at(s->state, index, off, &band);
-    /* Columns of parity volumes that are missing in any state must not keep the other files from a complete one. */
-    if (is_placed && band.kept_code.mixed && !s->r->others_return) return;
     s->bytes += absent;
-    if (!is_placed) return;
+    if (!kv_offline_band_at(s->state, index, off, &band)) return;
     /* The members with the other columns could not rejoin an earlier state. */
     s->assigned_elsewhere |= !band_wanted_by(&band, s->r->node_id) || (band.kept_code.k && absent);
 }

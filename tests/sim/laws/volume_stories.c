@@ -3,6 +3,7 @@
 
 #include "fs/data/remnant.h"
 #include "kv/proto/zone.h"
+#include "raft/node/node_priv.h"
 #include "tests/sim/laws/full_member.h"
 
 #define DATA_BYTES (32 * FILE_BYTES)
@@ -239,6 +240,45 @@ static void lagging_survivor_has_all_documents(uint64_t seed)
     laws_free(w);
 }
 
+static bool has_thin_film(struct laws *w, unsigned id)
+{
+    laws_each_file(f, w)
+    {
+        if (f->is_film && log_is_thin(story_machine(w, id)->server->node->log, f->range.index)) return true;
+    }
+    return false;
+}
+
+/* A leader passes a thin entry on thin. If its film is coded by then, the receiver fetches only one column. */
+static void refilled_survivor_has_the_newest_documents(uint64_t seed)
+{
+    struct laws *w = begin_empty(seed, "000", 3);
+    w->cluster->opt.node.checkpoint_bytes = LAWS_WRITTEN_MAX;
+    laws_restart_together(w);
+    laws_sleep(w, LAWS_NOTICE_MS);
+    story_elect(w, 1);
+    sim_net_config(w->cluster->net)->bytes_per_s = 400 * KIB;
+    sim_limit_machine(w->cluster->net, story_machine(w, 2)->server->at, 64 * KIB, 64 * KIB);
+    while (!has_thin_film(w, 2)) {
+        REQUIRE(w, w->written < 2 * DATA_BYTES);
+        story_write(w, 8 * FILE_BYTES);
+        laws_sleep(w, 1000);
+    }
+    sim_limit_machine(w->cluster->net, story_machine(w, 2)->server->at, 0, 0);
+    code_volumes(w, 2);
+    AWAIT(w, laws_copies(w) && laws_copies(w)->parity.coded_bytes == count_films(w) * FILE_BYTES);
+    story_elect(w, 2);
+    story_strike(w, 3, FAULT_EMPTY_DISK);
+    w->film_percent = 0;
+    story_write(w, FILE_BYTES);
+    laws_check_repair(w);
+    laws_sleep(w, LAWS_NOTICE_MS);
+    REQUIRE(w, has_thin_film(w, 3) && !laws_copies(w)->short_bytes);
+    const struct laws_recovery r = laws_try_recovery_of(story_machine(w, 3)->server, &w->documents);
+    REQUIRE(w, !r.omitted_entries && !r.unreadable_bytes && r.intact_bytes == FILE_BYTES);
+    laws_free(w);
+}
+
 /* ---- marks ---- */
 
 static int share(struct laws *w, uint64_t ino, bool as_film)
@@ -393,5 +433,6 @@ const struct story volume_stories[] = {
     {STORY(member_leaves_and_the_code_narrows)},
     {STORY(cluster_that_is_full_of_films_gains_space)},
     {STORY(claims_cover_films_that_are_written_later)},
+    {STORY(refilled_survivor_has_the_newest_documents)},
     {0},
 };
