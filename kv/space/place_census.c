@@ -31,22 +31,27 @@ static plan_set last_copies(const struct plan *p, const struct plan_band *b)
     return result | b->copies | (plan_equivalent(b, b->copies) ? 0 : b->keepers);
 }
 
-/* A member's total stands in until it has reported on the band. One that has just restarted reports nothing yet, and if
- * no other does, everything counts. Copies all lack the same ranges, but each column can lack other rows. A change of
- * code voids the excuses, although the data stays lost. */
+/* A member's total stands in until it has reported on the band. */
+static uint64_t lost_on(const struct plan *p, const struct plan_band *b, unsigned m)
+{
+    const uint64_t total = p->in->members[m].lost_bytes;
+    return min_u64(b->lost[m] ? min_u64(b->lost[m], total) : b->excused & plan_one(m) ? total : 0, b->bytes);
+}
+
+/* A member that has just restarted reports nothing yet, and if no other does, everything counts. Copies complete each
+ * other, but each column can lack other rows. A change of code voids the excuses, although the data stays lost. */
 uint64_t plan_lost(const struct plan *p, const struct plan_band *b)
 {
     const plan_set excused = b->excused & p->budget.reachable;
     uint64_t least = UINT64_MAX, most = 0;
     plan_for_each(m, plan_recodes(b) ? p->budget.reachable : excused)
     {
-        const uint64_t total = p->in->members[m].lost_bytes;
-        const uint64_t bytes = b->lost[m] ? min_u64(b->lost[m], total) : excused & plan_one(m) ? total : 0;
+        const uint64_t bytes = lost_on(p, b, m);
         if (bytes) least = min_u64(least, bytes);
         most = max_u64(most, bytes);
     }
     if (!most) return excused ? b->bytes : 0;
-    return min_u64(b->k ? most : least, b->bytes);
+    return b->k ? most : least;
 }
 
 /* Data that gets no holders is lost if a complete member reports it, because that one has asked all others. */
@@ -100,11 +105,31 @@ static void count_part(const struct plan *p, const struct plan_band *b, uint64_t
     settled[one_for_each_column(p, b, intact)] += lost;
 }
 
+/* Returns the part of a band of copies that has come back to some excused members, and that the others have yet to
+ * fetch. It counts as if those had retracted it. */
+static struct plan_band returned_part(const struct plan *p, const struct plan_band *b, uint64_t lost)
+{
+    struct plan_band part = *b;
+    part.bytes = 0;
+    plan_for_each(m, b->excused & p->budget.reachable)
+    {
+        if (lost_on(p, b, m) <= lost) continue;
+        part.bytes = max_u64(part.bytes, lost_on(p, b, m) - lost);
+        part.retracting |= plan_one(m);
+    }
+    return part;
+}
+
 /* The members do not say of which kind their lost bytes are. Columns are lost first, and have checksums. */
 static void count_band(const struct plan *p, const struct plan_band *b, uint64_t unplaced_lost, struct census *out)
 {
-    const struct parts parts = parts_of(b);
+    struct parts parts = parts_of(b);
     const uint64_t lost = plan_lost(p, b), column = parts.split.bytes + parts.split.bytes / CHECKSUMS_DIVISOR;
+    if (b->excused && !b->k && !b->kept_k) {
+        const struct plan_band returned = returned_part(p, b, max_u64(lost, unplaced_lost));
+        count_part(p, &returned, 0, out);
+        parts.split.bytes -= returned.bytes;
+    }
     count_part(p, &parts.split, max_u64(unplaced_lost, min_u64(lost * max_u64(b->k, 1), plan_live(&parts.split))), out);
     if (parts.whole.bytes) count_part(p, &parts.whole, min_u64(plan_minus(lost, column), parts.whole.bytes), out);
 }

@@ -1010,6 +1010,19 @@ static void the_losses_of_different_members_add_up(void **state)
     assert_int_equal(status.bytes_by_copies[0], 3 * (125 * KIB));
 }
 
+static void data_that_returns_to_one_member_has_one_copy(void **state)
+{
+    BEGIN(3, 8, 8, 8, 8);
+    write_up_to(GIB);
+    const unsigned first = plan_first(bands[0].holders);
+    plan_for_each(m, bands[0].holders) lose(&bands[0], m, m == first ? 4 * KIB : 100 * KIB);
+    decide();
+    assert_int_equal(status.bytes_by_copies[0], 4 * KIB);
+    assert_int_equal(status.bytes_by_copies[1], 96 * KIB);
+    assert_int_equal(status.bytes_by_copies[3], GIB - 100 * KIB);
+    assert_int_equal(status.short_bytes, 100 * KIB);
+}
+
 static void lost_data_counts_while_its_band_changes_its_code(void **state)
 {
     BEGIN(2, 8, 8, 8, 8);
@@ -1176,6 +1189,7 @@ int main(void)
         cmocka_unit_test(a_band_with_lost_data_regains_its_redundancy_beside_its_old_columns),
         cmocka_unit_test(a_lost_page_does_not_wait_for_the_lost_columns_of_other_bands),
         cmocka_unit_test(the_losses_of_different_members_add_up),
+        cmocka_unit_test(data_that_returns_to_one_member_has_one_copy),
         cmocka_unit_test(lost_data_counts_while_its_band_changes_its_code),
         cmocka_unit_test(a_repair_leaves_space_for_lost_data_to_return),
         cmocka_unit_test(a_code_with_too_few_members_stays_until_columns_are_offered),
