@@ -45,9 +45,9 @@ alone_has() {
     end "$1"
     rm -rf alone
     mkdir alone
-    { q backup --quiet --skip-damaged --from-survivor "$D/n$1" - 2>/dev/null || [ $? = 7 ]; } |
+    { q backup --skip-damaged --from-survivor "$D/n$1" - 2>alone.said || [ $? = 7 ]; } |
         tar -x -C alone --warning=no-unknown-keyword
-    diff -r "$2" "alone/$2" || die "node $1 alone lacks some of $2"
+    diff -r "$2" "alone/$2" || die "node $1 alone lacks some of $2: $(cat alone.said)"
     run_node "$1"
     healthy
 }
