@@ -121,13 +121,15 @@ class Dates(JobCase):
         self.assertEqual(self.job("--by=day:1"), b"2024-05-30\t1\n2024-05-31\t1\n")
 
     def test_the_next_word_is_a_zone_or_something_else(self):
-        for word, hour in {"CEST:": 6, "+02,": 6, "+05:30:": 2, "p.m.": 20, "UTC:10.0.0.1": 8, "GET": 8, "-5": 8,
+        for word, hour in {"CEST:": 6, "+02,": 6, "+05:30:": 2, "p.m.": 20, "UTC:10.0.0.1": 8, "GET": 8, "-37": 8,
                            "-1234": 8, "-": 8, "AMQP": 8, "T": 8, "POST": 8, "ALERT": 8, "(CEST)": 6, "utc": 8}.items():
             write("in", f"2024-05-31 08:15:00 {word} x\n")
             self.assertEqual(self.job(BLANKS, "--by=hour:1"), f"2024-05-31T{hour:02}:00\t1\n".encode(), word)
         for word in "ET", "MESZ", "MEZ:", "PT", "cest", "Europe/Berlin", "Eastern Time", "EST5EDT", "UTC +02:00", "МСК":
             write("in", f"2024-05-31 08:15:00 {word} x\n")
             self.refused("certain zone", BLANKS, "--by=hour:1")
+        write("in", "2024-05-31 08:15:00 -5 x\n")
+        self.refused("may be its zone or an amount", BLANKS, "--by=hour:1")
         write("in", "2024-05-31 08:15:00 +1000\n2024-05-31 08:16:00 -17\n")
         self.refused("can be a zone", BLANKS, "--by=hour:1", "--task-records=1")
 
