@@ -86,9 +86,26 @@ static bool has_happened(struct laws *w, const struct change_intent *intent)
     return m->voter || (m->member && w->facts.voters == 1);
 }
 
+static struct kv_parity_status parity_of(struct laws *w)
+{
+    return laws_copies(w) ? laws_copies(w)->parity : (struct kv_parity_status){0};
+}
+
+/* While the successor and its predecessor are both members, a band may get a code that needs all running members. The
+ * predecessor then has to stay until the absent member returns. */
+static bool code_has_outgrown(struct laws *w, const struct change_intent *intent, struct kv_parity_status before)
+{
+    const struct headcount h = count_after(w, intent);
+    const struct kv_parity_status now = parity_of(w);
+    return intent->node && intent->leaves && h.running < h.voters && now.columns > before.columns &&
+           now.coded_bytes > before.coded_bytes && !laws_is_safe(w, intent);
+}
+
 void laws_require_success(struct laws *w, struct change_intent intent)
 {
+    const struct kv_parity_status before = parity_of(w);
     int code = laws_run_command(w, intent);
+    if (code && code_has_outgrown(w, &intent, before)) return;
     if (code) laws_stalled(w, LAW_FINISH, "a safe command exits with %d: %s", code, w->command.problem.text);
     laws_sleep(w, 2000);
     if (!code && !has_happened(w, &intent)) laws_broken(w, LAW_FINISH, "a command succeeds without doing its work");
