@@ -731,8 +731,8 @@ permissions or attributes, and warns of omitted volumes.
 	The command reads the files that it restores, names those that have lost data, and then exits with 1. For a single file
 	without *--from*, it takes the newest readable version. *--no-verify* omits the reading.
 
-	Volumes and *--files-only* work as for *restore*, but a volume that exists keeps its settings. A copy into or out of
-	a volume with parity is refused; use *cp* from _.snapshots_.
+	Volumes and *--files-only* work as for *restore*, but a volume that exists keeps its settings. A file that moves into
+	or out of a volume with parity gets a copy of its data, which takes space.
 
 	Without *--to*, a deleted hard link is restored as a link if the file still has another name, with the same
 	contents and permissions. The search for that name is limited to two million entries.

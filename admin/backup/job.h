@@ -8,9 +8,6 @@
 /* Formats a path in a message. The limit leaves room for the cause. */
 #define PATH_FORMAT "'%.400s'"
 
-#define BACKUP_PARITY_ADVICE                                                                                           \
-    "a volume with parity shares no data with other places; copy the files with `cp -a` from a mount's .snapshots"
-
 /* A request whose reply is kept. It starts zeroed and can be reused. */
 struct backup__request {
     struct kv_call call;

@@ -90,7 +90,7 @@ int backup__restore_failed(struct backup_job *job, int err, const char *path)
         cause = "Disk quota exceeded; free space, or raise the limit that `quorumfs quota list` shows, with "
                 "`quorumfs quota set` or `quorumfs volume set`";
     if ((err == -EEXIST || err == -ENOTEMPTY) && job->snapshot) cause = "another program has created files there";
-    if (err == -EXDEV && job->snapshot) cause = BACKUP_PARITY_ADVICE;
+    if (err == -EXDEV && job->snapshot) cause = "a volume has been created or deleted there meanwhile";
     if (err == -ESTALE && job->snapshot) cause = "the snapshot has been deleted";
     return backup_fail(job, err, "cannot restore " PATH_FORMAT ": %s", path[0] ? path : ".", cause);
 }

@@ -32,8 +32,5 @@ void backup__copy_drop_labels(struct backup__member *member);
 int backup__copy_check_volumes(struct backup_job *job, struct backup__tree tree, struct buf *from, struct slice to);
 int backup__copy_check_revivals(struct backup_job *job, struct backup__tree tree, struct slice top, bool creates_top,
                                 struct slice paths);
-/* Makes the job fail if a copy between these paths would have to share data between a volume with parity and a place
- * without. It changes nothing. Returns job->err. */
-int backup__copy_check_parity(struct backup_job *job, const char *from, const char *to);
 
 #endif

@@ -105,7 +105,10 @@ struct backup__directory *backup__copier_current(struct backup__copier *c)
 static struct backup__directory *push(struct backup__copier *c, struct backup__inode *inode,
                                       const struct backup__member *member)
 {
+    const struct backup__sides sides =
+        c->stack.n ? backup__copier_sides(c, backup__copier_current(c)->sides, member) : backup__copier_first_sides(c);
     const struct backup__directory dir = {.inode = inode,
+                                          .sides = sides,
                                           .path_length = member->path.n,
                                           .mtime = member->attr.mtime,
                                           .implicit = backup__member_has_xattr(member, KV_SNAPSHOT_IMPLICIT)};
@@ -145,6 +148,7 @@ static void pop(struct backup__copier *c)
         backup__inode_conclude(dir->inode, &(struct kv_op){.code = KV_REMOVEXATTR, .name = slice_str(FS_USER_MARK)});
     if (dir->is_merged) backup__merge_leave(&c->merge);
     backup__inode_release(dir->inode);
+    if (c->stack.n == sizeof *dir) omap_free(dir->sides.parity_volumes);
     c->stack.n -= sizeof *dir;
 }
 
@@ -165,6 +169,7 @@ static void begin_volume(struct backup__copier *c, struct backup__directory *dir
         return;
     dir->volume = xmalloc(sizeof settings);
     *dir->volume = settings;
+    dir->sides.has_parity = settings.volume.parity;
 }
 
 static void complete_directory(struct backup__copier *c, const struct backup__member *member)
@@ -223,11 +228,13 @@ int backup__copier_look_up(struct backup__copier *c, struct slice name, struct f
 struct place {
     struct backup__inode *dir;
     struct slice shown;
+    struct backup__sides sides;
 };
 
 static struct place current_place(struct backup__copier *c)
 {
-    return (struct place){backup__copier_current(c)->inode, buf_slice(&c->shown)};
+    const struct backup__directory *dir = backup__copier_current(c);
+    return (struct place){dir->inode, buf_slice(&c->shown), dir->sides};
 }
 
 static struct slice name_at(struct place at) { return kv_path_last(&at.shown); }
@@ -239,8 +246,10 @@ static struct backup__inode *copy_file(struct backup__copier *c, const struct ba
     const struct kv_op copy = {
         .code = KV_COPY_RANGE, .ino = attr->ino | fs_snapshot_tag(c->job->snapshot->id), .len = attr->size};
     struct backup__inode *file = backup__file_begin(at.dir, attr, name_at(at), at.shown, replaces);
-    if (attr->size) backup__inode_change(file, &copy);
-    backup__inode_restore(file, member, false);
+    const bool crosses = at.sides.had_parity != at.sides.has_parity;
+    if (crosses) backup__copier_copy_bytes(c, member, file, at.shown);
+    if (!crosses && attr->size) backup__inode_change(file, &copy);
+    backup__inode_restore(file, member, crosses);
     backup__file_end(file);
     c->job->progress.bytes += attr->size;
     return file;
@@ -340,6 +349,7 @@ static bool link_to_survivor(struct backup__copier *c, const struct backup__memb
     backup__inode_hold(attempt.dir.inode);
     put_bytes(&attempt.member.link, buf_slice(&member->link));
     put_bytes(&attempt.member.xattrs, buf_slice(&member->xattrs));
+    put_bytes(&attempt.member.ranges, buf_slice(&member->ranges));
     put_bytes(&attempt.shown, at.shown);
     buf_append(&c->links->attempts, &attempt, sizeof attempt);
     return true;
@@ -348,7 +358,7 @@ static bool link_to_survivor(struct backup__copier *c, const struct backup__memb
 /* Appends the directory to `refilled` if it gets a copy. */
 static void finish_attempt(struct backup__copier *c, struct attempt *attempt, struct buf *refilled)
 {
-    const struct place at = {attempt->dir.inode, buf_slice(&attempt->shown)};
+    const struct place at = {attempt->dir.inode, buf_slice(&attempt->shown), attempt->dir.sides};
     if (!backup__inode_number(attempt->link) && !c->job->err) {
         if (!link_to_copy(c, &attempt->member, at, NULL)) copy_leaf(c, &attempt->member, at, NULL);
         put_bytes(refilled, slice_of(&attempt->dir, sizeof attempt->dir));

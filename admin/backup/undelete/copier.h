@@ -15,10 +15,17 @@
 #include "admin/backup/undelete/copied_volumes.h"
 #include "admin/backup/undelete/survivors.h"
 
+/* Whether a directory was in a volume with parity in the snapshot, and whether its copy is in one. */
+struct backup__sides {
+    bool had_parity, has_parity;
+    struct omap *parity_volumes; /* the paths of those that the copy may enter, or NULL; the root owns it */
+};
+
 struct backup__directory {
     struct backup__inode *inode;
     size_t path_length;
     int64_t mtime; /* in the snapshot */
+    struct backup__sides sides;
     bool implicit;
     bool is_new;                       /* It has no entries but those that this copier adds. */
     bool sets_mtime;                   /* when it is closed */
@@ -80,6 +87,16 @@ bool backup__copier_is_bare(const struct backup__copier *c, const struct fs_attr
 
 /* As backup_undelete(), with copier.clones. The top gets no protecting flags. */
 int backup__fill_clone(struct backup_job *job, const char *from, const char *to);
+
+/* ---- copier_borders.c ---- */
+
+/* Return the sides of the root, which stands for the top, and those of the directory c->shown. */
+struct backup__sides backup__copier_first_sides(struct backup__copier *c);
+struct backup__sides backup__copier_sides(const struct backup__copier *c, struct backup__sides parent,
+                                          const struct backup__member *member);
+/* Reads the member's data from the snapshot, and submits it as writes to the file. Holes stay holes. */
+void backup__copier_copy_bytes(struct backup__copier *c, const struct backup__member *member,
+                               struct backup__inode *file, struct slice shown);
 
 /* ---- copier_guards.c ---- */
 

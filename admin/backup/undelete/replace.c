@@ -217,7 +217,6 @@ int backup_replace_check(struct backup_job *job, const char *path, backup_diff_f
                     PATH_FORMAT " is in a volume that snapshots leave out, so its present state cannot be saved; "
                                 "restore it under another path with --to",
                     path);
-    if (!job->err) backup__copy_check_parity(job, path, path);
     if (!job->err) backup__plan_make(&plan, job, NULL, &key, false, report, ctx);
     if (!job->err && creates_top(&plan)) check_parent(job, path);
     if (!job->err)

@@ -117,7 +117,7 @@ int backup_undelete(struct backup_job *job, const char *from, const char *to)
 {
     struct backup__copier copier;
     struct buf picks = {0};
-    if (backup__copy_check_parity(job, from, to) || backup__check_reopened(job, from, to)) return job->err;
+    if (backup__check_reopened(job, from, to)) return job->err;
     if (backup__copier_open(&copier, job, from, to) == 0) select_changes(&copier, &picks);
     if (!backup__copy_check_volumes(job, copier.tree, &copier.from, buf_slice(&copier.to)))
         backup__copier_run(&copier, restore_object);

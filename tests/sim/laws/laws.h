@@ -282,7 +282,7 @@ enum laws_event {
     LAWS_ROLLED_BACK_AT_LIMIT,
     LAWS_FILE_UNDELETED,
     LAWS_VOLUME_UNDELETED,
-    LAWS_UNDELETE_REFUSED, /* between the two kinds */
+    LAWS_UNDELETE_CROSSED, /* between the two kinds */
     LAWS_STANDBY_COPIED,   /* although the newest snapshot was a volume's */
     LAWS_STANDBY_CODED,
     LAWS_SOUND_EVENTS, /* The others need faults. */

@@ -21,7 +21,7 @@ const char *const laws_event_names[LAWS_EVENTS] = {
     [LAWS_ROLLED_BACK_AT_LIMIT] = "rollbacks at a volume's limit",
     [LAWS_FILE_UNDELETED] = "undeleted files",
     [LAWS_VOLUME_UNDELETED] = "undeleted volumes",
-    [LAWS_UNDELETE_REFUSED] = "refusals to undelete into the other kind",
+    [LAWS_UNDELETE_CROSSED] = "files undeleted into the other kind",
     [LAWS_STANDBY_COPIED] = "copies on a standby",
     [LAWS_STANDBY_CODED] = "standbys with coded films",
     [LAWS_OUTLASTED_RECOVERY] = "recoveries with snapshots of volumes",
@@ -247,10 +247,10 @@ static void undelete_file(struct laws *w, const struct fs_snapshot *snapshot, bo
     sim_say(w->cluster, "laws: undeleting %s from tree %u as %s", from.text, snapshot->id, to.text);
     laws_begin_job(w, &j, snapshot);
     if (!j.job.err) backup_undelete(&j.job, absolute(from.text).text, to.text);
-    const int err = laws_end_job(&j, crosses ? -EXDEV : 0);
-    if (!err) require_copy(w, snapshot->id, from.text, to.text + 1, count_rewrites(w) == rewrites);
+    const int err = laws_end_job(&j, 0);
+    if (!err) require_copy(w, snapshot->id, from.text, to.text + 1, !crosses && count_rewrites(w) == rewrites);
     laws_events[LAWS_FILE_UNDELETED] += !err;
-    laws_events[LAWS_UNDELETE_REFUSED] += err == -EXDEV;
+    laws_events[LAWS_UNDELETE_CROSSED] += !err && crosses;
 }
 
 /* The result has to be a volume of the same kind. */

@@ -638,6 +638,7 @@ static uint64_t start_with_volume(uint64_t seed)
     const uint64_t id = change(kv_op_volume_create(FS_ROOT_INO, slice_str("above"),
                                                    &(struct fs_volume){.exclusive = true, .parity = true}, OWNER, 0));
     change(kv_op_quota_set(id, 0, account));
+    change((struct kv_op){.code = KV_SETXATTR, .ino = id, .name = slice_str(KV_EXCLUSIVE_XATTR)});
     build_tree(id);
     change((struct kv_op){.code = KV_SETATTR, .ino = id, .flags = FS_SET_MODE, .mode = 0710});
     change((struct kv_op){.code = KV_VOLUME_SET,
@@ -830,24 +831,6 @@ static void the_settings_go_with_the_last_snapshot(void **state)
     end_world();
 }
 
-static void no_copy_crosses_the_border_of_parity(void **state)
-{
-    static const char *const refused[][2] = {{"/above/t", "/t"},         {"/above/t/a", "/plain/a"},
-                                             {"/above", "/plain/copy"},  {"/above", "/directory"},
-                                             {"/directory", "/above/d"}, {"/", "/plain/all"}};
-    start_with_volume(1);
-    change(kv_op_volume_create(FS_ROOT_INO, slice_str("plain"), &(struct fs_volume){0}, 0, 0));
-    make_file(make(FS_ROOT_INO, "directory", S_IFDIR | 0755), "file");
-    const struct fs_snapshot snapshot = take_snapshot();
-    for (size_t i = 0; i < sizeof refused / sizeof *refused; i++) {
-        struct backup_job job = job_for(&snapshot, NULL);
-        assert_int_equal(backup_undelete(&job, refused[i][0], refused[i][1]), -EXDEV);
-        assert_false(job.changed);
-        assert_non_null(strstr(job.message, "`cp -a` from a mount's .snapshots"));
-    }
-    end_world();
-}
-
 /* ---- volumes that would be lost ---- */
 
 enum { WEEKLY = 3 };
@@ -1015,6 +998,71 @@ static void a_restore_into_a_part_leaves_the_mark_of_another(void **state)
     end_world();
 }
 
+/* ---- the border of parity ---- */
+
+enum { HOLE_BYTES = 3 * MIB };
+
+static void assert_filled(const char *path, uint64_t off, char byte)
+{
+    char wanted[FILE_BYTES];
+    memset(wanted, byte, sizeof wanted);
+    change((struct kv_op){.code = KV_READ, .ino = ino_of(path), .off = off, .len = FILE_BYTES});
+    assert_true(slice_eq(rig.last.reply.data, slice_of(wanted, sizeof wanted)));
+}
+
+static void a_file_that_crosses_the_border_gets_its_bytes(void **state)
+{
+    char data[FILE_BYTES];
+    struct fs_attr attr;
+    change((struct kv_op){.code = KV_SETATTR, .ino = start_with_volume(1), .flags = FS_SET_MODE, .mode = 0755});
+    change((struct kv_op){.code = KV_VOLUME_SET, .ino = ino_of("above"), .flags = KV_VOLUME_BYTES | KV_VOLUME_FILES});
+    make_plain_volume("plain");
+    const uint64_t file = make_file(make(FS_ROOT_INO, "directory", S_IFDIR | 0755), "file");
+    memset(data, 'z', sizeof data);
+    change((struct kv_op){.code = KV_WRITE, .ino = file, .off = HOLE_BYTES, .data = slice_of(data, sizeof data)});
+    change((struct kv_op){.code = KV_SETATTR, .ino = file, .flags = FS_SET_SIZE, .len = 2 * (uint64_t)HOLE_BYTES});
+    const struct fs_snapshot snapshot = take_snapshot();
+    undelete_to(&snapshot, "/above/t", "/t", NULL);
+    assert_filled("t/sub/second", 0, 'l');
+    assert_int_equal(ino_of("t/sub/second"), ino_of("t/linked"));
+    undelete_to(&snapshot, "/above/t/a", "/plain/a", NULL);
+    assert_filled("plain/a", 0, 'a');
+    undelete_to(&snapshot, "/directory", "/above/d", NULL);
+    assert_filled("above/d/file", 0, 'f');
+    assert_filled("above/d/file", HOLE_BYTES, 'z');
+    assert_int_equal(fs_walk(store(), slice_str("above/d/file"), &attr), 0);
+    assert_int_equal(attr.size, 2 * HOLE_BYTES);
+    assert_in_range(attr.blocks, 1, 16);
+    end_world();
+}
+
+/* The directory has become a parity volume since the snapshot, and the parity volume a plain one. */
+static void a_rollback_passes_borders_below_its_top(void **state)
+{
+    const struct fs_volume coded = {.parity = true};
+    rig.world = world_new(1);
+    rig.admin = client(rig.world, ++rig.seed, false);
+    make_file(make(FS_ROOT_INO, "films", S_IFDIR | 0755), "film");
+    make_file(change(kv_op_volume_create(FS_ROOT_INO, slice_str("music"), &coded, 0, 0)), "song");
+    const uint64_t document = make_file(FS_ROOT_INO, "text");
+    const struct fs_snapshot snapshot = take_snapshot();
+    rename_entry(FS_ROOT_INO, "films", "old-films");
+    rename_entry(FS_ROOT_INO, "music", "old-music");
+    remove_entry(ino_of("old-music"), "song", KV_UNLINK);
+    remove_entry(FS_ROOT_INO, "old-music", KV_VOLUME_DELETE);
+    fill(make_file(change(kv_op_volume_create(FS_ROOT_INO, slice_str("films"), &coded, 0, 0)), "film"), 'x');
+    make_plain_volume("music");
+    fill(document, 'x');
+    const struct fs_snapshot present = take_snapshot();
+    struct backup_job job = job_for(&snapshot, &present);
+    backup_replace(&job, "/");
+    assert_outcome(&job, NULL);
+    assert_filled("films/film", 0, 'f');
+    assert_filled("music/song", 0, 's');
+    assert_filled("text", 0, 't');
+    end_world();
+}
+
 /* ---- permissions ---- */
 
 static void set_mode(const char *path, uint32_t mode)
@@ -1117,7 +1165,8 @@ int main(void)
         cmocka_unit_test(an_unfinished_volume_is_not_cloned),
         cmocka_unit_test(a_deleted_volume_returns_with_its_settings),
         cmocka_unit_test(the_settings_go_with_the_last_snapshot),
-        cmocka_unit_test(no_copy_crosses_the_border_of_parity),
+        cmocka_unit_test(a_file_that_crosses_the_border_gets_its_bytes),
+        cmocka_unit_test(a_rollback_passes_borders_below_its_top),
         cmocka_unit_test(a_restore_loses_no_volume),
         cmocka_unit_test(undelete_loses_no_volume),
         cmocka_unit_test(a_deleted_volume_keeps_its_schedule),

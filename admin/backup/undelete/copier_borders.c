@@ -1,0 +1,91 @@
+/* copier_borders.c - see copier.h. A volume with parity shares no data with other places, so a file that crosses its
+ * border gets a copy of the bytes. Volumes do not nest, so a directory is on the side of its parent unless it is one.
+ */
+#include "admin/backup/undelete/copier.h"
+
+#include "admin/backup/demand.h"
+#include "admin/backup/volume_fit.h"
+#include "base/format.h"
+
+static bool was_in_parity_volume(struct backup__copier *c)
+{
+    struct fs_attr top;
+    struct fs_volume_settings settings = {0};
+    struct buf path = backup__joined(buf_slice(&c->from), slice_str(""));
+    backup_find(c->job, c->job->snapshot, backup__text(&path), &top, NULL);
+    if (top.ino) backup__settings_of(c->job, top.ino | fs_snapshot_tag(c->job->snapshot->id), &settings);
+    buf_free(&path);
+    return settings.volume.parity;
+}
+
+static struct omap *list_parity_volumes(struct backup__copier *c)
+{
+    struct omap *paths = omap_new();
+    struct backup__request request = {0};
+    struct kv_op op = {.code = KV_VOLUME_LIST, .flags = KV_VOLUME_OPTIONS};
+    struct kv_volume entry;
+    for (bool more = !c->job->err; more;) {
+        backup__start(c->job, &request, &op);
+        more = false;
+        if (backup__finish(c->job, &request)) break;
+        for (struct reader in = reader_of(request.reply.data); kv_volume_next(&in, &entry); more = true) {
+            if (entry.volume.parity) omap_put(paths, entry.key, slice_str(""));
+            op.ino = entry.volume.id;
+        }
+    }
+    buf_free(&request.data);
+    return paths;
+}
+
+struct backup__sides backup__copier_first_sides(struct backup__copier *c)
+{
+    if (c->clones || kv_client_level(c->job->kv) < LEVEL_0_13) return (struct backup__sides){0};
+    const struct fs_volume around = backup__place_of(c->job, buf_slice(&c->to)).around.volume;
+    struct omap *volumes = around.id ? NULL : list_parity_volumes(c);
+    return (struct backup__sides){was_in_parity_volume(c), around.parity, volumes};
+}
+
+struct backup__sides backup__copier_sides(const struct backup__copier *c, struct backup__sides parent,
+                                          const struct backup__member *member)
+{
+    struct fs_volume_settings settings;
+    if (c->clones) return parent;
+    if (backup__member_is_volume(member)) {
+        backup__member_settings(member, &settings);
+        parent.had_parity = settings.volume.parity;
+    }
+    if (parent.parity_volumes)
+        parent.has_parity |= omap_get(parent.parity_volumes, slice_after(buf_slice(&c->shown), 1), &(struct slice){0});
+    return parent;
+}
+
+static void fail_at(struct backup_job *job, int err, struct slice shown)
+{
+    struct buf path = {0};
+    put_bytes(&path, shown);
+    backup__restore_failed(job, err, backup__text(&path));
+    buf_free(&path);
+}
+
+void backup__copier_copy_bytes(struct backup__copier *c, const struct backup__member *member,
+                               struct backup__inode *file, struct slice shown)
+{
+    struct backup__request request = {0};
+    const struct kv_file_range *ranges = (const void *)member->ranges.p;
+    struct kv_op read = {.code = KV_READ, .ino = member->attr.ino | fs_snapshot_tag(c->job->snapshot->id)};
+    for (size_t i = 0; i < member->ranges.n / sizeof *ranges; i++) {
+        const uint64_t end = ranges[i].off + ranges[i].len;
+        for (read.off = ranges[i].off; read.off < end && !c->job->err; read.off += read.len) {
+            read.len = min_u64(end - read.off, RESTORE_WRITE_BYTES);
+            backup__pipeline_gather(&c->pipeline);
+            backup__start(c->job, &request, &read);
+            const int err = backup__finish(c->job, &request);
+            if (err < 0 || request.reply.data.n != read.len)
+                fail_at(c->job, err < 0 ? err : -EIO, shown);
+            else
+                backup__inode_change(file,
+                                     &(struct kv_op){.code = KV_WRITE, .off = read.off, .data = request.reply.data});
+        }
+    }
+    buf_free(&request.data);
+}
