@@ -6,6 +6,7 @@
 #include "base/format.h"
 #include "admin/client/member_name.h"
 #include "admin/client/reports/copies.h"
+#include "admin/client/reports/preview.h"
 #include "admin/monitor/remedy.h"
 #include "util/json.h"
 
@@ -129,6 +130,10 @@ void placement_print_parity(FILE *to, const struct cluster_facts *f, const struc
     if (parity->columns)
         fprintf(to, ", %s %" PRIu32 " data columns and %s", codes.differ ? "aiming at" : "with", parity->columns,
                 counted(kv_parity_columns(setting, status->effective), "parity column", "parity columns").text);
+    else if (preview_may_lower_parities(setting, f->voters, status->effective))
+        fputs(", but unused, because its parity columns are too many for these members; `quorumfs parity on --volumes` "
+              "chooses fewer",
+              to);
     else if (setting->on)
         fputs(", but unused, because it gains nothing with these members and copies", to);
     if (setting->columns) fprintf(to, " (--columns %" PRIu32 ")", setting->columns);

@@ -119,12 +119,17 @@ struct member_words preview_space_advice(const struct cluster_facts *f, const st
     if (after.too_small_is_unknown)
         snprintf(w.text, sizeof w.text, "start or replace %.*s, which has not reported its size", LABEL_MAX,
                  member_label(f, after.too_small).text);
-    else if ((bytes = preview_space_needed(f, change, member)))
+    else if (member && (bytes = preview_space_needed(f, change, member)))
         snprintf(w.text, sizeof w.text, "add %.12s to %.*s", sized(bytes).text, LABEL_MAX,
                  member_label(f, member).text);
     else if ((bytes = preview_space_needed(f, change, 0)))
         snprintf(w.text, sizeof w.text, "add %.12s to each storage member", sized(bytes).text);
     return w;
+}
+
+bool preview_may_lower_parities(const struct kv_parity *parity, uint32_t voters, uint32_t copies)
+{
+    return parity->volume_parities && kv_parity_columns(parity, copies) > kv_volume_parities(voters, copies);
 }
 
 char *preview_shortfall(const struct cluster_facts *f, const struct forecast_change *change)
@@ -136,9 +141,12 @@ char *preview_shortfall(const struct cluster_facts *f, const struct forecast_cha
     if (!leaver || leaver->reachable || !after.excess_bytes || after.too_small_is_unknown) return NULL;
     struct words form = counted(after.copies, "copy", "copies");
     if (after.coded_bytes) snprintf(form.text, sizeof form.text, "%u+%u columns", after.columns, after.parities);
-    return str_printf("without %s, the file data does not fit in %s, so some of it lacks redundancy until you add a "
+    const bool may_narrow = preview_may_lower_parities(&status.settings.parity, after.voters, after.copies);
+    return str_printf("without %s, the file data does not fit in %s, so some of it lacks redundancy until you %sadd a "
                       "machine, %s, or delete files",
-                      member_label(f, change->leave).text, form.text, preview_space_advice(f, change, 0).text);
+                      member_label(f, change->leave).text, form.text,
+                      may_narrow ? "choose fewer parity columns with `quorumfs parity on --volumes`, " : "",
+                      preview_space_advice(f, change, 0).text);
 }
 
 /* ---- more copies ---- */
