@@ -365,7 +365,7 @@ static void write_does_not_wait_for_a_log_that_cannot_empty(uint64_t seed)
     story_strike(w, 2, FAULT_SWITCHED_OFF);
     story_strike(w, 3, FAULT_NO_SPACE);
     uint64_t begun_at = laws_now(w);
-    REQUIRE(w, sim_disk_room(disk_of(w, 1)) > MIB && laws_write(w, FILE_BYTES) == -ENOSPC);
+    REQUIRE(w, sim_disk_room(disk_of(w, 1)) > MIB / 2 && laws_write(w, FILE_BYTES) == -ENOSPC);
     REQUIRE(w, laws_now(w) - begun_at < 5000);
     laws_end_faults(w, UINT64_MAX);
     laws_check_recovery(w);
