@@ -63,7 +63,13 @@ static void fail_at(struct backup_job *job, int err, struct slice shown)
 {
     struct buf path = {0};
     put_bytes(&path, shown);
-    backup__restore_failed(job, err, backup__text(&path));
+    if (err == -EIO)
+        backup_fail(job, err,
+                    "cannot restore " PATH_FORMAT ": its data has to be copied across the border of a volume with "
+                    "parity, but is unreadable; see `quorumfs status`, or restore the other paths by name",
+                    backup__text(&path));
+    else
+        backup__restore_failed(job, err, backup__text(&path));
     buf_free(&path);
 }
 
