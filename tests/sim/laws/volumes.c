@@ -247,7 +247,9 @@ static void undelete_file(struct laws *w, const struct fs_snapshot *snapshot, bo
     sim_say(w->cluster, "laws: undeleting %s from tree %u as %s", from.text, snapshot->id, to.text);
     laws_begin_job(w, &j, snapshot);
     if (!j.job.err) backup_undelete(&j.job, absolute(from.text).text, to.text);
-    const int err = laws_end_job(&j, crosses && sim_has_lost_data(w->cluster) ? -EIO : 0); /* It reads the data. */
+    const bool is_unreadable = crosses && j.job.err == -EIO &&
+                               (sim_has_lost_data(w->cluster) || laws_reports(w, PROBLEM_DATA_UNREACHABLE, 0, ""));
+    const int err = laws_end_job(&j, is_unreadable ? -EIO : 0);
     if (!err) require_copy(w, snapshot->id, from.text, to.text + 1, !crosses && count_rewrites(w) == rewrites);
     laws_events[LAWS_FILE_UNDELETED] += !err;
     laws_events[LAWS_UNDELETE_CROSSED] += !err && crosses;
