@@ -29,10 +29,19 @@ static void map_on(struct side *side, unsigned mount, const char *name)
     assert_true(side->page != MAP_FAILED);
 }
 
+/* A page fault that a test holds up keeps the address space locked, so the mounts' thread must not need mmap(2)
+ * meanwhile. The sanitizer's allocator calls it constantly, unless it may reuse the memory in its quarantine. */
+static void stock_allocator(void)
+{
+    void (*purge)(void) = dlsym(RTLD_DEFAULT, "__sanitizer_purge_allocator");
+    if (purge) purge();
+}
+
 static int map_file(void **state)
 {
     static unsigned count;
     char name[16], contents[PAGE];
+    stock_allocator();
     snprintf(name, sizeof name, "f%u", count++);
     memset(contents, '.', sizeof contents);
     put(name, contents, sizeof contents);
