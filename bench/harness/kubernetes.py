@@ -38,7 +38,7 @@ def time_again(point: Path, command: str) -> float:
 
 def compare_caches(root: Path, program: Path) -> str:
     work = {"Read a file of 8 MiB again": "cat small", "Read a file of 100 MiB again": "cat large",
-            "Read 5,000 files of 8 KiB again": "tar -c tree", "List those files again": "ls -l tree"}
+            "Read 5,000 files of 8 KiB again": "tar -c tree | cat", "List those files again": "ls -l tree"}
     cluster, points = root / "cluster", [root / "chart", root / "usual"]
     run(program, "up", "--dir", cluster, "--no-mount")
     with contextlib.ExitStack() as stack:
