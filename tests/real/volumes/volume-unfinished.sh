@@ -33,7 +33,7 @@ q snapshot create half
 kill -CONT $restore
 wait $restore
 q snapshot create whole
-refute grep unfinished <(getfattr -m - "$M/db")
+refute grep -F quorumfs.unfinished <(getfattr -m - "$M/db")
 starts /db
 expect 1 'in the middle of' q volume clone /db /clone --from half
 q backup -q --snapshot half --path /db half.tar
@@ -44,7 +44,7 @@ expect 1 'is unfinished' own service /copy
 expect 0 'stays unfinished' q volume rollback /db half
 expect 1 'is unfinished.*roll it back to another one' own service /db
 q volume rollback /db whole
-refute grep unfinished <(getfattr -m - "$M/db")
+refute grep -F quorumfs.unfinished <(getfattr -m - "$M/db")
 starts /db
 diff -r tables "$M/db/tables"
 q volume release --force /copy
@@ -63,11 +63,11 @@ q snapshot create part
 expect 1 'in the middle of' q volume clone /shared /clone --from part
 mv "$M/shared/data" "$M/shared/half"
 q restore -q plain.tar --to /shared/data
-refute grep unfinished <(getfattr -m - "$M/shared")
+refute grep -F quorumfs.unfinished <(getfattr -m - "$M/shared")
 starts /shared
 
 say "a restore that has changed nothing leaves no mark"
 q volume create /untouched
 expect 1 . q restore - --to /untouched <<<garbage
-refute grep unfinished <(getfattr -m - "$M/untouched")
+refute grep -F quorumfs.unfinished <(getfattr -m - "$M/untouched")
 starts /untouched
