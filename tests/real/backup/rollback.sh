@@ -183,7 +183,7 @@ diff -r "$S/the good/t" "$M/r4"
 say "a volume cannot be restored as the root"
 q backup -q --path /t/v volume.tar
 q up --dir empty --nodes 1 --no-mount >/dev/null
-expect 0 "name a directory with --to" q restore -q -C "$WORK/empty" volume.tar
+expect 1 "name a directory with --to" q restore -q -C "$WORK/empty" volume.tar
 q restore -q -C "$WORK/empty" --to /again volume.tar
 expect 0 /again q volume list -C "$WORK/empty"
 expect 0 '^old$' q kv -C "$WORK/empty" get again/1

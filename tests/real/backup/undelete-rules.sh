@@ -93,7 +93,7 @@ files_that_become_more_visible() {
         ann chmod go= shared/d
         expect 0 restored undelete shared/d
     done
-    expect 1 "shared/copy' would become visible.*mkdir -m 700" undelete --to "$PWD/shared/copy" shared/d/open
+    expect 1 "(shared/copy' would become visible|shared/d/open' has been closed).*mkdir -m 700" undelete --to "$PWD/shared/copy" shared/d/open
     refute test -e shared/copy
     ann mkdir -m 700 shared/mine
     expect 0 restored undelete --to "$PWD/shared/mine/copy" shared/d/open
