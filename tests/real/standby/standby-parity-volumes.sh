@@ -37,9 +37,13 @@ never_compared
 expect 0 "equals its origin" on vault standby verify
 
 say "the disks have the documents three times, and the films in columns"
-# This displaces the files from the logs, after which the members drop what they need not keep.
-dd if="$(filler)" of=home/mnt/filler bs=1M count=150 conv=fsync status=none
-copy home vault
+# The first filler displaces the files from the logs, after which the members drop what they need not keep. They would
+# find that again until the checkpoint that the second one causes.
+for n in 1 2; do
+    dd if="$(filler)" of=home/mnt/filler$n bs=1M count=150 conv=fsync status=none
+    copy home vault
+    sleep 3 # The drop needs the receipts of the other holders.
+done
 has_both_kinds() {
     rm -rf out
     mkdir out
