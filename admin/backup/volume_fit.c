@@ -218,22 +218,24 @@ static bool is_admin(struct backup__fit *fit)
     return fit->is_admin;
 }
 
-static uint64_t count_volumes(struct backup_job *job)
+void backup__each_volume(struct backup_job *job, uint32_t flags, backup__volume_fn *visit, void *ctx)
 {
     struct backup__request request = {0};
-    struct kv_op op = {.code = KV_VOLUME_LIST};
+    struct kv_op op = {.code = KV_VOLUME_LIST, .flags = flags};
     struct kv_volume entry;
-    uint64_t count = 0;
     for (bool more = true; more && !job->err;) {
         backup__start(job, &request, &op);
         more = false;
         if (backup__finish(job, &request)) break;
-        for (struct reader in = reader_of(request.reply.data); kv_volume_next(&in, &entry); more = true, count++)
+        for (struct reader in = reader_of(request.reply.data); kv_volume_next(&in, &entry); more = true) {
+            visit(ctx, &entry);
             op.ino = entry.volume.id;
+        }
     }
     buf_free(&request.data);
-    return count;
 }
+
+static void count_volume(void *count, const struct kv_volume *entry) { ++*(uint64_t *)count; }
 
 /* The result is a lower bound, because the list does not tell the manual snapshots of a volume with a schedule. */
 static uint64_t count_snapshots(struct backup_job *job)
@@ -264,7 +266,7 @@ static int admit(struct backup__fit *fit, struct slice key, const struct fs_volu
         return backup__fit_refuse(fit, key, "its settings need release 0.13.0; upgrade all members");
     if (job->base_id) return job->err;
     if (!fit->has_counted) {
-        fit->volumes = count_volumes(job);
+        backup__each_volume(job, 0, count_volume, &fit->volumes);
         fit->snapshots = count_snapshots(job);
         fit->has_counted = true;
     }

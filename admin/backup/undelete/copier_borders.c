@@ -18,30 +18,17 @@ static bool was_in_parity_volume(struct backup__copier *c)
     return settings.volume.parity;
 }
 
-static struct omap *list_parity_volumes(struct backup__copier *c)
+static void add_if_parity(void *paths, const struct kv_volume *entry)
 {
-    struct omap *paths = omap_new();
-    struct backup__request request = {0};
-    struct kv_op op = {.code = KV_VOLUME_LIST, .flags = KV_VOLUME_OPTIONS};
-    struct kv_volume entry;
-    for (bool more = !c->job->err; more;) {
-        backup__start(c->job, &request, &op);
-        more = false;
-        if (backup__finish(c->job, &request)) break;
-        for (struct reader in = reader_of(request.reply.data); kv_volume_next(&in, &entry); more = true) {
-            if (entry.volume.parity) omap_put(paths, entry.key, slice_str(""));
-            op.ino = entry.volume.id;
-        }
-    }
-    buf_free(&request.data);
-    return paths;
+    if (entry->volume.parity) omap_put(paths, entry->key, slice_str(""));
 }
 
 struct backup__sides backup__copier_first_sides(struct backup__copier *c)
 {
     if (c->clones || kv_client_level(c->job->kv) < LEVEL_0_13) return (struct backup__sides){0};
     const struct fs_volume around = backup__place_of(c->job, buf_slice(&c->to)).around.volume;
-    struct omap *volumes = around.id ? NULL : list_parity_volumes(c);
+    struct omap *volumes = around.id ? NULL : omap_new();
+    if (volumes) backup__each_volume(c->job, KV_VOLUME_OPTIONS, add_if_parity, volumes);
     return (struct backup__sides){was_in_parity_volume(c), around.parity, volumes};
 }
 
