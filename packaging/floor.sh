@@ -116,6 +116,19 @@ uses() { printf '%s\n' "$running" "$configured" | grep -qE "$1"; }
 runs_open_node() {
     printf '%s\n' "$running" | grep 'quorumfs node ' | grep -qvE -e '--(identity|plaintext|config)|--listen[ =]unix:'
 }
+# abbreviations prints each option that a command shortens. The installed program's help has the full names.
+abbreviations() {
+    if uses 'quorumfs mr task .*--on[ =](map|reduce):'; then echo --on; fi # It is also the full name of another option.
+    printf '%s\n' "$running" "$configured" | grep -oE 'quorumfs +[a-z][a-z-]* [^;|&#]*--[^;|&#]*' | sed 's/ -- .*//' | sort -u |
+        head -n 200 | while read -r _ command rest; do
+        names=$(timeout 5 "$installed" "$command" --help 2>/dev/null </dev/null | grep -oE -- '--[a-z][a-z-]*') || continue
+        for option in $(printf ' %s\n' "$rest" | grep -oE ' --[a-z][a-z-]*'); do
+            if ! printf '%s\n' "$names" | grep -qx -- "$option" && printf '%s\n' "$names" | grep -q -- "^$option"; then
+                printf '%s\n' "$option"
+            fi
+        done
+    done | sort -u
+}
 item() { printf '%s\n' "$*" | fold -sw 112 | sed 's/ $//; 1s/^/  - /; 1!s/^/    /'; }
 
 breaks() {
@@ -123,6 +136,12 @@ breaks() {
     if runs_open_node; then
         item "A node that was started by hand has no identity. To start it again, give it --identity or --plaintext."
     fi
+    if [ -n "$(findmnt --types fuse.quorumfs)" ]; then
+        item "Other machines get EBUSY when they remove or change the pid file of a running server. Stop the server first."
+        item "A file in a snapshot also needs its present permissions. Root can restore what a user can no longer read."
+    fi
+    shortened=$(abbreviations | paste -sd ' ')
+    if [ -n "$shortened" ]; then item "An abbreviated option is refused if it has become ambiguous. Write these in full: $shortened"; fi
     if uses 'quorumfs volume-plugin'; then
         item "New Docker and Podman volumes are exclusive. Give exclusive=false to one that hosts share, and to every new one" \
             "until all members are upgraded. Podman needs volume_plugin_timeout. Only root can enter the volumes' directory."

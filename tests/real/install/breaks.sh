@@ -12,13 +12,10 @@ mkdir -p /etc/systemd/system/multi-user.target.wants /etc/cron.d /var/lib/nfs /u
 install "$("$TOP/tests/real/old/build.sh" 0.12.0)" /usr/bin/quorumfs
 sed "/^#FLOOR#/r $TOP/packaging/floor.sh" "$TOP/debian/preinst" >preinst
 installer() { sh preinst upgrade; }
-hears_nothing() {
-    said=$(installer 2>&1) || die "the installer has refused: $said"
-    [ -z "$said" ] || die "the installer has said: $said"
-}
-# hears PATTERN... requires exactly these items.
+# hears PATTERN... requires exactly these items, besides those that concern every mount.
 hears() {
     local pattern
+    set -- "$@" "Other machines get EBUSY" "A file in a snapshot also needs"
     for pattern in "$@"; do expect 0 "^  - $pattern" installer; done
     [ "$(grep -c '^  - ' <<<"$said")" = $# ] || die "expected $# items, but got: $said"
 }
@@ -27,13 +24,18 @@ enable() {
     ln -s "$WORK/$1.service" /etc/systemd/system/multi-user.target.wants
 }
 
-say "a member with a mount, to which nothing applies"
+say "a machine to which nothing applies"
+said=$(installer 2>&1)
+[ -z "$said" ] || die "the installer has said: $said"
+
+say "a member with a mount"
 C=$D
 QFS=/usr/bin/quorumfs q init --dir "$D" --address "$(addr 1)" >/dev/null
 for unit in quorumfs quorumfs-notify; do enable $unit; done
 echo '/etc/quorumfs /mnt/quorumfs quorumfs nowait 0 0' >/etc/fstab
-printf '%s\n' '# 0 3 * * * root quorumfs backup all.tar' '0 3 * * * root quorumfs kv get key' >/etc/cron.d/other
-hears_nothing
+printf '%s\n' '# 0 3 * * * root quorumfs backup all.tar' '0 3 * * * root quorumfs kv get --timeout=5s key | sort --n' \
+    '0 3 * * * root quorumfs lock /mnt/quorumfs/lock -- make --wa' >/etc/cron.d/other
+hears
 
 say "enabled services"
 enable quorumfs-volume-plugin
@@ -54,10 +56,14 @@ done <<'END'
 /var/spool/cron/crontabs/ann|@daily quorumfs mr run --app wc --input a --output b|Jobs fail where they warned
 /usr/local/bin/publish|quorumfs kv -C /etc/quorumfs put key value|kv put, cas and txn replace
 /usr/local/bin/follow|quorumfs kv watch config/|kv watch needs
+/usr/local/bin/report|quorumfs volume list --js --time=5s; quorumfs status --json|An abbreviated option .*: --js --time$
 /etc/fstab|/etc/quorumfs:/db /srv/db quorumfs noauto,exclusive 0 0|Other mounts get EROFS
 /etc/quorumfs/tls/standby|pairing|standby promote needs
 END
-hears_nothing
+echo 'quorumfs mr task --on map:0 --app wc --input a' >/usr/local/bin/task
+hears "Jobs fail where" "An abbreviated option .*: --on$"
+rm /usr/local/bin/task
+hears
 
 say "programs that were started by hand"
 /usr/bin/quorumfs volume create "$M/db"
@@ -67,7 +73,7 @@ hears "Other mounts get EROFS"
 umount db
 until_ok 30 flock --nonblock db.pid true
 QUORUMFS_PLAINTEXT=1 C=$(addr 2) QFS=/usr/bin/quorumfs node 2 --cluster "2=$(addr 2)" --new
-hears_nothing
+hears
 C=$(addr 3) QFS=/usr/bin/quorumfs node 3 --cluster "3=$(addr 3)" --new
 hears "A node that was started by hand"
 end 3
@@ -76,10 +82,10 @@ say "an NFS export would be cut off"
 echo 1 >leases
 mount --bind leases /proc/sys/fs/leases-enable
 printf '%s\t*(rw)\n' /srv "${M}2" >/var/lib/nfs/etab
-hears_nothing
+hears
 printf '%s\t*(rw,fsid=1)\n' "$M/db" >>/var/lib/nfs/etab
 expect 1 "nothing was changed.*NFS export" installer
 grep -F "sysctl fs.leases-enable=0" <<<"$said"
 echo 0 >leases
-hears_nothing
+hears
 QFS=/usr/bin/quorumfs down

@@ -67,7 +67,8 @@ copy_to_standby "$OLD"
 say "the installers name what applies to each machine"
 expect 0 "Other mounts get EROFS" installer 1
 expect 0 "New Docker and Podman volumes" installer 2
-[ -z "$(installer 3 2>&1)" ] || die "host3 has heard: $(installer 3 2>&1)"
+expect 0 "the pid file of a running server" installer 3
+refute grep -E "EROFS|Docker|standby" <<<"$said"
 expect 0 "standby promote needs" installer 5
 unpack "$QFS"
 upgrade_member 1
