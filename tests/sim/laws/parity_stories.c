@@ -232,6 +232,27 @@ static void removal_of_a_dead_holder_narrows_the_code(uint64_t seed)
     story_end(w);
 }
 
+/* A new holder can find that the range is lost within milliseconds of the removal, so the record must not lag. */
+static void dead_holder_is_removed_beside_a_corrupt_column(uint64_t seed)
+{
+    struct laws *w = begin_coded(seed, "1111", 2, 2);
+    struct laws_file *f = w->files;
+    struct laws_machine *holders[SIM_SERVERS_MAX];
+    unsigned count = 0;
+    laws_each_machine(m, w) if (laws_copy_on(f, m)->state == COPY_INTACT) holders[count++] = m;
+    REQUIRE(w, count == 3);
+    story_strike(w, laws_id(holders[0]), FAULT_SWITCHED_OFF);
+    story_corrupt(w, holders[1], f);
+    REQUIRE(w, !sim_is_lost(w->cluster, f->range));
+    laws_begin_command(w, (struct change_intent){CHANGE_REMOVE, .leaves = laws_id(holders[0])});
+    for (uint64_t end = laws_now(w) + LAWS_PATIENCE_MS; w->committed.n == 4; laws_sleep(w, 1))
+        REQUIRE(w, laws_now(w) < end);
+    REQUIRE(w, sim_is_lost(w->cluster, f->range));
+    laws_sleep(w, LAWS_NOTICE_MS);
+    REQUIRE(w, !w->command.change && w->command.code == 0 && laws_reports(w, PROBLEM_DATA_LOST, 0, ""));
+    story_end(w);
+}
+
 static void frozen_holder_delays_no_read(uint64_t seed)
 {
     struct laws *w = begin_coded(seed, "111", 2, 2);
@@ -347,6 +368,7 @@ const struct story parity_stories[] = {
     {STORY(trickle_is_coded_in_few_bands)},
     {STORY(dead_holder_is_replaced_without_a_spare)},
     {STORY(removal_of_a_dead_holder_narrows_the_code)},
+    {STORY(dead_holder_is_removed_beside_a_corrupt_column)},
     {STORY(frozen_holder_delays_no_read)},
     {STORY(full_cluster_codes_and_keeps_its_snapshots)},
     {STORY(return_to_copies_leaves_space_for_writes)},

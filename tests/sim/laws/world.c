@@ -187,14 +187,28 @@ static void note_seats(struct laws *w)
     }
 }
 
-/* A leader may be switched off before the next tick, and nobody may lead after it. */
-static void note_committed_members(struct laws *w)
+static const struct raft_members *newly_committed_members(struct laws *w)
 {
     laws_each_machine(m, w)
     {
         const struct node *n = m->server->node;
-        if (n && n->role == RAFT_LEADER && n->members_applied.index > w->committed.index)
-            w->committed = n->members_applied;
+        if (n && n->role == RAFT_LEADER && n->members_applied.index > w->committed.index) return &n->members_applied;
+    }
+    return NULL;
+}
+
+/* A leader may be switched off before the next tick, and nobody may lead after it. The others may also find before that
+ * tick that the removal of a silent member has lost data. */
+static void note_committed_members(struct laws *w)
+{
+    for (const struct raft_members *members; (members = newly_committed_members(w));) {
+        w->committed = *members;
+        laws_each_machine(m, w)
+        {
+            if (members->joint || !m->member || laws_serves(m) || raft_members_find(members, laws_id(m)) >= 0) continue;
+            sim_losses_of(w->cluster)->removed[m->server->at] = true;
+            sim_review_losses(w->cluster);
+        }
     }
 }
 
@@ -305,14 +319,24 @@ static void tick(struct laws *w)
     if (!w->in_trial || w->command.is_awaited) laws_continue_command(w);
 }
 
-static bool is_set(void *flag) { return **(const bool **)flag; }
+struct awaited {
+    struct laws *w;
+    const bool *done;
+};
+
+static bool has_news(void *arg)
+{
+    const struct awaited *awaited = arg;
+    return *awaited->done || newly_committed_members(awaited->w);
+}
 
 void laws_await_until(struct laws *w, const bool *done, uint64_t end)
 {
     while (!*done && laws_now(w) < end) {
         if (laws_now(w) >= w->next_tick_at) tick(w);
         uint64_t until = min_u64(end, w->next_tick_at) * NS_PER_MS;
-        if (!sim_run_while_not(w->cluster->world, is_set, &done, until)) sim_run_until(w->cluster->world, until);
+        if (!sim_run_while_not(w->cluster->world, has_news, &(struct awaited){w, done}, until))
+            sim_run_until(w->cluster->world, until);
         note_committed_members(w);
     }
 }
