@@ -57,7 +57,7 @@ static int which_are_here(struct reply *a, struct slice *details)
     while (dead + next < r->n) {
         bool here;
         struct cut c = {.off = r->off + dead + next};
-        c.n = log_run(nd->log, r, c.off, r->n - dead - next, &here);
+        c.n = log_readable_run(nd->log, r, c.off, r->n - dead - next, &here);
         if (!here && knows) nd->sm->live_ranges(nd->sm->arg, r->index, cut_at_live, &c);
         if (here || c.live || !knows) {
             if (c.n == r->n && !here) return knows ? QE_CORRUPT : QE_GONE;

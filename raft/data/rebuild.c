@@ -156,7 +156,10 @@ static bool is_worth_trying(struct source *s)
     if (s->way == WAY_HEARD) return some_owner(s, data__peer_is_heard);
     if (s->way == WAY_ANY) return true;
     if (s == target_of(r) && (s->way == WAY_LOCAL_PROMPT || r->repair->request.corrupt)) return false;
-    return log_has(r->data->log, s->range.index, s->range.off, s->range.n);
+    if (s->way == WAY_LOCAL_PROMPT) return log_has(r->data->log, s->range.index, s->range.off, s->range.n);
+    bool here; /* A failed disk comes after the peers. */
+    log_readable_run(r->data->log, &(struct log_read){.index = s->range.index}, s->range.off, s->range.n, &here);
+    return here;
 }
 
 static struct fetch_sources sources_of(struct source *s, enum way way)
@@ -329,7 +332,8 @@ static bool is_partly_here(const struct source *s)
 {
     bool here;
     const struct log_read entry = {.index = s->range.index};
-    return !s->is_complete && log_run(s->rebuild->data->log, &entry, s->range.off, s->range.n, &here) < s->range.n;
+    if (s->is_complete) return false;
+    return log_readable_run(s->rebuild->data->log, &entry, s->range.off, s->range.n, &here) < s->range.n;
 }
 
 /* Returns the length of the first of two parts that are worth another attempt, or 0. */

@@ -206,7 +206,7 @@ static void note_local_failure(struct part *p, const struct log_read *read, int 
 {
     bool here;
     p->fetch.request.corrupt = err == QE_CORRUPT;
-    p->local_run = err == QE_CORRUPT ? read->run : log_run(p->queue->log, read, read->off, read->n, &here);
+    p->local_run = err == QE_CORRUPT ? read->run : log_readable_run(p->queue->log, read, read->off, read->n, &here);
 }
 
 /* A range that has failed its verification may still be intact in a cache. */

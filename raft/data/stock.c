@@ -10,7 +10,7 @@ uint32_t data__stock_here(const struct node_data *nd, struct stripe stripe)
         const struct node_range column = stripe_column(stripe, j);
         bool here = false;
         for (uint32_t at = 0; at < column.n && !here;)
-            at += log_run(nd->log, &entry, column.off + at, column.n - at, &here);
+            at += log_readable_run(nd->log, &entry, column.off + at, column.n - at, &here);
         if (here) columns |= data__stock_column(stripe.k, j);
     }
     return columns;

@@ -30,7 +30,7 @@ static inline uint32_t data__stock_columns_from(unsigned k, unsigned first)
     return data__stock_column(k, RAFT_PEERS_MAX) - data__stock_column(k, first);
 }
 
-/* Returns the columns of a split stripe of which this node stores some bytes, intact or not. */
+/* Returns the columns of a split stripe of which this node stores some bytes, intact or not, even on a failed disk. */
 uint32_t data__stock_here(const struct node_data *nd, struct stripe stripe);
 void data__stock_note(struct data_stock *stock, uint64_t id, uint32_t columns);
 /* Returns the columns that a peer may have. That is all of them until it has named its own. */

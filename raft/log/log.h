@@ -164,6 +164,8 @@ uint64_t log_next_payload(const struct log *log, uint64_t from);
 /* Of a read's n > 0 bytes from off on: so many at the beginning are all here (*here), or all not. At least 1; there may be
  * more. */
 uint32_t log_run(const struct log *log, const struct log_read *r, uint32_t off, uint32_t n, bool *here);
+/* The same for the bytes that log_read() would try. They include those on a failed store, which count as no copy. */
+uint32_t log_readable_run(const struct log *log, const struct log_read *r, uint32_t off, uint32_t n, bool *here);
 /* Stores bytes of an entry that a peer gave (repair, snapshot install); done(0) once they are durable. */
 struct log_store {
     uint64_t index;

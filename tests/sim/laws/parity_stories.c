@@ -359,6 +359,32 @@ static void holder_of_a_failed_column_keeps_its_whole_copy(uint64_t seed)
     story_end(w);
 }
 
+/* Member 1 has no space to save its columns from the read-only disk, which it can still read. */
+static void columns_on_a_failed_disk_stand_in_for_a_dead_holder(uint64_t seed)
+{
+    for (unsigned leader = 1; leader <= 2; leader++) {
+        struct laws *w = begin_coded(seed, "111", 2, 2);
+        struct laws_machine *m = story_machine(w, 1);
+        const struct node *node = m->server->node;
+        unsigned stranded = 0;
+        story_elect(w, leader);
+        story_leave_free(w, 1, 0);
+        REQUIRE(w, laws_inject_lasting(w, m, FAULT_STORE_READ_ONLY));
+        raft__store_dir_fail(&node->log->stores.dirs[0], -EROFS, "a write");
+        story_strike(w, 3, FAULT_SWITCHED_OFF);
+        laws_each_file(f, w)
+        {
+            const struct node_range part = laws_copy_on(f, m)->part;
+            stranded += !log_has(node->log, part.index, part.off, part.n);
+            REQUIRE(w, laws_read(w, f) == 0);
+            /* A peer that surveys the columns asks only for those that a denial has named. */
+            REQUIRE(w, data__stock_here(node->data, (struct stripe){f->stripe, 2}));
+        }
+        REQUIRE(w, stranded > 0);
+        laws_free(w);
+    }
+}
+
 const struct story parity_stories[] = {
     {STORY(code_follows_the_members)},
     {STORY(change_of_code_is_killed_at_any_step)},
@@ -377,5 +403,6 @@ const struct story parity_stories[] = {
     {STORY(member_is_replaced_while_another_is_off)},
     {STORY(replacement_of_a_column_waits_for_an_absent_one)},
     {STORY(holder_of_a_failed_column_keeps_its_whole_copy)},
+    {STORY(columns_on_a_failed_disk_stand_in_for_a_dead_holder)},
     {0},
 };
