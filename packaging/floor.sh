@@ -157,7 +157,7 @@ breaks() {
         item "The gateway closes its volume to other users. Give it a group or an ACL if they read its files."
     fi
     if uses 'quorumfs kv .*\b(put|cas|txn) '; then
-        item "kv put, cas and txn replace the file. Add --in-place if a program keeps that file open."
+        item "kv put, cas and txn replace the file. Afterwards, add --in-place if a program keeps that file open."
     fi
     if uses 'quorumfs kv .*\bwatch '; then item "kv watch needs a prefix that starts at the top of the mount."; fi
     if uses 'quorumfs (backup|restore|undelete) '; then
