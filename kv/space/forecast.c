@@ -199,6 +199,7 @@ struct load {
     unsigned columns; /* of the coded part */
     bool
         narrows; /* It gets fewer columns or another scope although the members suffice, and leaves space for writes. */
+    bool must_narrow; /* The change leaves too few members for its columns. */
 };
 
 /* Returns how many of the holders get each band that has so many data columns, or copies if that is 0. */
@@ -263,6 +264,8 @@ static struct load load_after(const struct census *before, plan_set sources, con
         load.columns = (unsigned)min_u64(load.columns, widest);
     if (widest > load.columns && may_keep(b, load, widest)) load.columns = widest;
     load.narrows |= widest > load.columns && has_holders(b, b->eligible, widest, mixed);
+    load.must_narrow = widest > load.columns && !has_holders(b, b->eligible, widest, mixed) &&
+                       has_holders(&before->budget, before->budget.eligible, widest, mixed);
     if (!load.columns) load.coded = 0;
     load.beside = whole_beside(before, b, load, ages);
     return load;
@@ -378,6 +381,15 @@ static uint64_t kept_while_absent(const struct budget *old, uint64_t id, uint64_
     return old->k >= plan_count(old->eligible) ? total : old->assigned[plan_first(own)] + old->open_bytes;
 }
 
+/* Bands change whole, so the last one may not fit in what a member has left. Larger columns also bring more overhead,
+ * which lowers its capacity while a drain runs. */
+static uint64_t left_unused(const struct budget *b, unsigned m, struct load load)
+{
+    enum { OVERHEAD_DIVISOR = 64 };
+    if (load.narrows) return budget_spared(b, m) + b->band_bytes;
+    return load.must_narrow ? budget_usable(b, m) / OVERHEAD_DIVISOR + b->band_bytes : 0;
+}
+
 /* An absent member counts with the data that it has to keep anyway, and with more only on the evidence of a report.
  * A member that is out counts if the change adds a copy that only it can take. */
 static struct excess excess_after(const struct budget *old, const struct budget *b, struct load load,
@@ -390,9 +402,7 @@ static struct excess excess_after(const struct budget *old, const struct budget 
     plan_for_each(m, holders)
     {
         uint64_t id = b->members[m].id;
-        /* Bands change whole, so the last one may not fit in what a member has left. */
-        const uint64_t unused = load.narrows ? budget_spared(b, m) + b->band_bytes : 0;
-        const uint64_t usable = plan_minus(budget_usable(b, m), unused);
+        const uint64_t usable = plan_minus(budget_usable(b, m), left_unused(b, m, load));
         space[m] = max_u64(usable, id == resized_id ? 0 : kept_while_absent(old, id, total));
         if (!b->members[m].disk_bytes && space[m] < total) unknown |= plan_one(m);
     }

@@ -231,9 +231,18 @@ static void a_narrower_code_has_to_fit(void **state)
     in.settings.parity.after_s = WEEK_S;
     bands[in.nbands++] =
         (struct plan_band){.bytes = 10 * GIB, .proven = true, .holders = A | B | C, .copies = A | B | C};
-    assert_int_equal(gib(after((struct forecast_change){.leave = 1}).excess_bytes), 5);
+    assert_int_equal(gib(after((struct forecast_change){.leave = 1}).excess_bytes), 8);
     begin(3, "01234", 210 * GIB);
-    assert_int_equal(gib(after((struct forecast_change){.leave = 1}).excess_bytes), 10);
+    assert_int_equal(gib(after((struct forecast_change){.leave = 1}).excess_bytes), 13);
+}
+
+/* The members' capacity falls while they take the larger columns. A drain that has begun may use that margin. */
+static void a_removal_that_narrows_the_code_needs_a_margin(void **state)
+{
+    begin(3, "01234", 199 * GIB);
+    assert_int_equal(gib(after((struct forecast_change){.leave = 1}).excess_bytes), 2);
+    in.members[0].draining = true;
+    assert_int_equal(after((struct forecast_change){.leave = 1}).excess_bytes, 0);
 }
 
 /* Each member may fill 91.9 GiB, so bands of 1 GiB give it 91. That is 455 in all, and the copies would need 459. */
@@ -344,6 +353,7 @@ int main(void)
         cmocka_unit_test(data_that_cannot_be_coded_may_fit_as_copies),
         cmocka_unit_test(the_limit_ignores_missing_disks_and_reports),
         cmocka_unit_test(a_narrower_code_has_to_fit),
+        cmocka_unit_test(a_removal_that_narrows_the_code_needs_a_margin),
         cmocka_unit_test(a_return_to_copies_has_to_fit_in_whole_bands),
         cmocka_unit_test(a_lost_or_smaller_disk_changes_no_code),
         cmocka_unit_test(a_successor_needs_space_for_one_column),
