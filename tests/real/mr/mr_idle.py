@@ -389,7 +389,7 @@ class Each(Case):
 
     def test_the_words_of_the_command(self):
         for command, advice in ((["true"], "write {} where it takes the file"),
-                                (["cp", "{}", "copy"], "write {out} where it takes its output file"),
+                                (["cp", "{}", "copy"], "the command has no {out}"),
                                 (["sh", "-c", "cp {} {out}"], "pass names as arguments")):
             self.each("--input=in", "--replace", "--", *command, advice=advice, status=int(command[0] != "cp"))
         for command in ["cat", "{}"], self.COPY[1:], shlex.split(re.search("as in (sh -c .*)", self.said)[1]):
@@ -422,13 +422,12 @@ class Each(Case):
         script("work", 'grep -v bad "$1"')
         self.each(*self.UPDATE, "--", "./work", "{}", advice="to resume", status=1)
         script("work", 'cat "$1" "$1"')
-        self.each(*self.UPDATE, "--", "./work", "{}", advice="an earlier run are kept; name the script with --file")
+        self.assertEqual(self.each(*self.UPDATE, "--", "./work", "{}"), {"a": "11", "b": "badbad"})
         for times in 3, 4:
             script("work", "cat" + ' "$1"' * times)
-            if times == 3:
-                self.each(*self.UPDATE, "--", "./work", "{}", advice="files are kept; name the script with --file")
-            self.assertEqual(self.each(*self.UPDATE, "--file=work", "--", "./work", "{}"),
-                             {"a": "1" * times, "b": "bad" * times})
+            for named in [], ["--file=work"]:
+                self.assertEqual(self.each(*self.UPDATE, *named, "--", "./work", "{}"),
+                                 {"a": "1" * times, "b": "bad" * times})
 
     def test_files_in_the_way(self):
         self.each(*self.UPDATE, *self.COPY)

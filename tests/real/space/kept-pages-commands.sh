@@ -64,7 +64,7 @@ refute grep confirmed <<<"$said"
 release_mapped
 head -c 64K /dev/zero | cmp - "$M/v/live"
 undo=$(grep -om1 'replaced-[0-9-]*' <<<"$said")
-has_stores "$M/.snapshots/$undo/v/live"
+has_stores "$M/v/.snapshots/$undo/live"
 
 say "a rollback names a mount that does not reply"
 kill -STOP "$(<m2/mnt.pid)"
