@@ -8,8 +8,8 @@
 enum { SAMPLES = 50, SAMPLE_PERCENT = 100 / SAMPLES };
 
 struct sampling {
-    const struct fs *fs;
-    struct band band; /* the one that was looked up last */
+    const struct fs *present; /* It has the bands and parity marks, also for a file in a snapshot. */
+    struct band band;         /* the one that was looked up last */
     struct locality locality;
 };
 
@@ -17,7 +17,7 @@ struct sampling {
 static bool find_placed_band(struct sampling *s, uint64_t index)
 {
     bool known = s->band.first <= index && index <= s->band.last;
-    return (known || kv__band_from(s->fs->map, index, &s->band)) && s->band.first <= index && s->band.keepers.n;
+    return (known || kv__band_from(s->present->map, index, &s->band)) && s->band.first <= index && s->band.keepers.n;
 }
 
 /* Returns the members that can serve a read of the band from their own disks. A member that has only a part of each
@@ -34,7 +34,7 @@ static void count_sample(void *sampling, const struct fs_piece *piece)
         s->locality.everywhere += SAMPLE_PERCENT;
         return;
     }
-    const struct band_members readers = local_readers(&s->band, fs_is_marked(s->fs, piece->loc));
+    const struct band_members readers = local_readers(&s->band, fs_is_marked(s->present, piece->loc));
     for (uint32_t i = 0; i < readers.n; i++) {
         struct locality_keeper *keeper = locality_keeper(&s->locality, readers.ids[i]);
         if (keeper) keeper->share += SAMPLE_PERCENT;
@@ -43,7 +43,7 @@ static void count_sample(void *sampling, const struct fs_piece *piece)
 
 int kv__keepers_query(const struct kv__store *st, const struct kv_op *op, struct kv__result *res)
 {
-    struct sampling s = {.fs = &st->fs};
+    struct sampling s = {.present = &(struct fs){.map = st->map}};
     struct fs_attr attr;
     uint64_t off, len;
     check(locality_parse_name(op->name, &off, &len));
