@@ -277,10 +277,10 @@ static bool may_be_meant(const struct parsed_line *parsed, const struct option_r
     return strcmp(option_name(row).spelling, "--size") == 0 && word[0] >= '0' && word[0] <= '9';
 }
 
-static int refuse_operand(const struct parsed_line *parsed)
+int options_refuse_operand(const struct parsed_line *parsed, unsigned position)
 {
     const struct command_line *line = parsed->line;
-    const char *word = parsed->operands[line->operands];
+    const char *word = parsed->operands[position];
     const struct option_row *row = line->options;
     while (row->name && !may_be_meant(parsed, row, word)) row++;
     if (!row->name) return usage_error(line->name, "unexpected argument '%s'", word);
@@ -297,7 +297,7 @@ int options_parse(const struct command_line *line, int argc, char **argv, void *
     prepare(&parser, line);
     int code = take_words(&parser, argc, argv, args, out);
     if (!code && line->verbs) code = take_verb(out);
-    if (!code && (unsigned)out->count > line->operands) code = refuse_operand(out);
+    if (!code && (unsigned)out->count > line->operands) code = options_refuse_operand(out, line->operands);
     return code || line->verbs ? code : options_check_verb(out, NULL);
 }
 

@@ -98,6 +98,8 @@ bool options_given(const struct parsed_line *parsed, const char *spelling);
 /* Refuses the options that do not apply to `verb` and demands those that it requires. options_parse() does this for a
  * command line that has `verbs`. */
 int options_check_verb(const struct parsed_line *parsed, const char *verb);
+/* Reports that operand as surplus, for a verb that takes fewer than the command line allows. Returns EXIT_USAGE. */
+int options_refuse_operand(const struct parsed_line *parsed, unsigned position);
 /* Stores one value, which is NULL if none was given. An error calls the option `spelling`. */
 int options_store(const char *command, const char *spelling, const struct option_row *row, void *args,
                   const char *value);

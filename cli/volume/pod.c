@@ -59,8 +59,7 @@ static const struct command_line command_line = {
              "  ready    exit with 0 if that member votes and has its data\n"
              "  control  manage volumes, failovers and upgrades while that member leads\n"
              "  agent    mount volumes for the kubelet\n"
-             "  purge    delete the files of a deleted claim now, or those of all deleted claims,\n"
-             "           or all that a failed restore has left in /DIR\n",
+             "  purge    delete the files of deleted claims now, or all that a failed restore has left in /DIR\n",
     .options = options,
     .verbs = "setup prepare ready control agent purge",
     .operands = 1,
