@@ -43,7 +43,7 @@ kill "${watcher[touched]}"
 
 say "a command that settles, and a busy writer, cause no warning"
 watch settles '[ "$(wc -l <stamp)" -ge 3 ] || echo >>stamp'
-watch busy 'cp stamp "$WORK/seen"; sleep 0.3'
+watch busy 'cat stamp >"$WORK/seen"; sleep 0.3' # cp complains if a put replaces the file just before it opens it.
 for i in {1..60}; do kv put busy/stamp "$i" && sleep 0.05; done
 until_ok 30 grep -x 60 seen
 until_ok 30 has_runs settles 4

@@ -34,14 +34,18 @@ both s2 --app sort --set key=2 --set numeric=1 --input table --reducers 3; sort 
 python3 - <<'P'
 import random
 r = random.Random(3)
-v = ["", "abc", "-", ".", "-.", "0", "-0", "000", "-0.00", "1", "01", "1.", "1.0", "1.05", "1.5", "-1", "-1.5", "-1.05", ".5", "-.5", "+3", "--4",
-     "1e5", "1.2.3", "  12", "\t-12", " - 5", "9" * 70, "9" * 69 + "8", "1." + "0" * 70 + "1", "-1." + "0" * 70 + "1"]
+v = ["", "abc", "-", ".", "-.", "0", "-0", "000", "-0.00", "1", "01", "1.", "1.0", "1.05", "1.5", "-1", "-1.5", "-1.05", ".5", "-.5",
+     "  12", "\t-12", " - 5", "9" * 70, "9" * 69 + "8", "1." + "0" * 70 + "1", "-1." + "0" * 70 + "1"]
 for _ in range(1500):      # nanoseconds since 1970, more than a double tells apart; numbers of all lengths
     v.append(str(1700000000000000000 + r.randrange(10)))
     v.append(r.choice(["", "-"]) + str(r.randrange(10 ** r.randrange(1, 40))) + r.choice(["", "." + str(r.randrange(10 ** r.randrange(1, 25)))]))
 r.shuffle(v)
 open("numbers", "w").write("".join(n + "\n" for n in v))
 P
+for key in +3 --4 1e5 1.2.3; do # sort -n would ignore digits of these.
+    printf '%s\n' 1 "$key" >odd
+    expect 1 "not a plain number" q mr run --local --attempts 1 --app sort --set numeric=1 --input odd --output "odd$key"
+done
 both s6 --app sort --set numeric=1 --input numbers --reducers 3; sort -s -n numbers > want; same s6.all want "sort of long numbers"
 both s7 --app sort --set numeric=1 --set reverse=1 --input numbers --reducers 3; sort -s -rn numbers > want; same s7.all want "the same backwards"
 both s8 --app sort --set numeric=1 --set unique=1 --input numbers --reducers 3; sort -s -nu numbers > want; same s8.all want "sort -nu"

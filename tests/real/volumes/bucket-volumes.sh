@@ -32,7 +32,7 @@ expect 0 'another value' call VolumeDriver.Create '{"Name": "wiki", "Opts": {"sc
 expect 0 'cannot be combined' call VolumeDriver.Create '{"Name": "x", "Opts": {"snapshots": "false", "scheduled-snapshots": "true"}}'
 expect 0 '"scheduled_snapshots":false' call VolumeDriver.Get '{"Name": "wiki"}'
 call VolumeDriver.Create '{"Name": "solo", "Opts": {"writeback": "true"}}'
-add_claims orders
+add_claim orders orders ReadWriteMany
 provision
 provision
 q volume create /cache --no-snapshots
