@@ -69,8 +69,9 @@ struct backup_job {
 /* Archives the contents of `dir`. The snapshot stays pinned until the caller closes the client. */
 int backup_create(struct backup_job *job, const char *dir, int fd, bool compress);
 int backup_verify(struct backup_job *job, int fd);
-/* Whether the file begins as a backup or another tar archive does, plain or compressed. */
-bool backup_is_archive(struct io_loop *loop, int fd);
+/* Whether the file begins as a backup or another tar archive does, plain or compressed. It also holds if libarchive
+ * is missing, because a backup then fails for that cause and replaces nothing. */
+bool backup_may_be_archive(struct io_loop *loop, int fd);
 /* Extracts an archive and its increments into `dir`, which must be empty or absent. Input that can seek is verified
  * before anything changes, and several inputs must all be able to. */
 struct backup_input {

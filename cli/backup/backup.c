@@ -276,7 +276,7 @@ static bool is_other_file(struct io_loop *loop, const char *path)
     if (stat(path, &st) || !S_ISREG(st.st_mode) || st.st_size == 0) return false;
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0) return true;
-    bool archive = backup_is_archive(loop, fd);
+    bool archive = backup_may_be_archive(loop, fd);
     close(fd);
     return !archive;
 }

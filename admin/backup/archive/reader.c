@@ -160,11 +160,11 @@ static int read_all(struct backup_job *job, int fd)
     return job->err;
 }
 
-bool backup_is_archive(struct io_loop *loop, int fd)
+bool backup_may_be_archive(struct io_loop *loop, int fd)
 {
     struct backup_job job = {.loop = loop};
     struct backup__reader reader;
-    if (backup__libarchive_load(&job)) return false;
+    if (backup__libarchive_load(&job)) return true;
     backup__reader_open(&reader, &job, fd);
     backup__reader_next(&reader);
     backup__reader_close(&reader);
