@@ -11,7 +11,7 @@ make_cluster --by-hand --no-mount node
 # Each connection introduces itself as another client, with the longest names.
 python3 - "$(addr 1)" $CLIENTS <<'P' &
 import pathlib, signal, socket, struct, sys
-HELLO, INTRODUCE, PROTOCOL = 64, 118, 9
+HELLO, INTRODUCE, PROTOCOL = 64, 118, 16
 TABLE = list(range(256))
 for _ in range(8):
     TABLE = [c >> 1 ^ (0x82F63B78 if c & 1 else 0) for c in TABLE]
