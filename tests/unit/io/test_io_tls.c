@@ -230,6 +230,7 @@ static struct {
     int fds[CROWD];
     unsigned answered_in[CROWD]; /* the iteration of the loop, or 0 */
     unsigned iteration, answered;
+    bool has_burst;
 } crowd;
 
 static int send_first_message(const char *server_name)
@@ -254,7 +255,7 @@ static void count_answers(uv_check_t *check)
         crowd.answered_in[i] = crowd.iteration;
         crowd.answered++;
     }
-    assert_in_range(crowd.answered - before, 0, 1);
+    crowd.has_burst |= crowd.answered - before > 1; /* An assertion would leave the loop in disorder. */
     io_loop_stop(loop);
 }
 
@@ -269,8 +270,9 @@ static void a_crowd_takes_turns_behind_the_members(void **state)
     for (unsigned i = 0; i < CROWD; i++) crowd.fds[i] = send_first_message(i == 0 ? name : NULL);
     assert_int_equal(shutdown(crowd.fds[CROWD - 1], SHUT_WR), 0);
     assert_true(uv_check_init(&loop->uv, &check) == 0 && uv_check_start(&check, count_answers) == 0);
-    run_until(loop, crowd.answered == CROWD - 1);
+    run_until(loop, crowd.answered >= CROWD - 1);
     uv_close((uv_handle_t *)&check, NULL);
+    assert_false(crowd.has_burst);
     for (unsigned i = 1; i < CROWD - 1; i++) assert_true(crowd.answered_in[0] <= crowd.answered_in[i]);
     assert_int_equal(crowd.answered_in[CROWD - 1], 0);
     for (unsigned i = 0; i < CROWD; i++) close(crowd.fds[i]);

@@ -773,6 +773,24 @@ static void huge_files_go_in_portions(void **state)
     world_free(w);
 }
 
+/* The lease ends during half of the reads, which the node then has to confirm again. */
+static void read_is_repeated_if_the_lease_has_ended(void **state)
+{
+    enum { READS = 40 };
+    struct world *w = world_new(3);
+    struct kv_client *c = client(w, 5, false);
+    struct sync s = {0};
+    assert_int_equal(call(w, c, &s, op_put("k", "v")), 0);
+    w->c->lease = true;
+    w->c->lease_breaks = 50;
+    const uint64_t before = w->c->reads;
+    for (unsigned i = 0; i < READS; i++) assert_int_equal(call(w, c, &s, op_get("k")), 0);
+    assert_in_range(w->c->reads - before, READS + READS / 2, 3 * READS);
+    kv_client_free(c);
+    buf_free(&s.data);
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -793,6 +811,7 @@ int main(void)
         cmocka_unit_test(silenced_client_stays),
         cmocka_unit_test(deposed_while_ending_a_session),
         cmocka_unit_test(huge_files_go_in_portions),
+        cmocka_unit_test(read_is_repeated_if_the_lease_has_ended),
     };
     cmocka_set_test_filter(getenv("QFS_ONLY"));
     return cmocka_run_group_tests(tests, NULL, NULL);

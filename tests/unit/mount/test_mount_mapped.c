@@ -3,20 +3,25 @@
 
 #include <sys/mman.h>
 
-enum { PAGE = 4096, AT = 2048, LENGTH = 4, STORED_BEFORE = 0, STORED_AFTER = PAGE - 1 };
+enum { PAGE = 4096, AT = 2048, LENGTH = 4, STORED_BEFORE = 0, STORED_AFTER = PAGE - 1, SQLITE_OPEN_BYTE = 128 };
 
 static int fd, source;
 static int direct; /* write-only, so that it bypasses the pages on every kernel */
 static volatile char *page;
+static const char *mapped_name;
 
+/* A mount writes only the changed bytes of a page, unless the file is an index of SQLite or it has the only lease. */
 static int map_file(void **state)
 {
+    const struct flock opens_index = {.l_type = F_RDLCK, .l_start = SQLITE_OPEN_BYTE, .l_len = 1};
     char contents[PAGE];
+    mapped_name = *state;
     memset(contents, '.', sizeof contents);
-    put("f", contents, sizeof contents);
+    put(mapped_name, contents, sizeof contents);
     put("source", "copy", LENGTH);
-    ok(fd = open(at("f"), O_RDWR));
-    ok(direct = open(at("f"), O_WRONLY));
+    ok(fd = open(at(mapped_name), O_RDWR));
+    if (strstr(mapped_name, "-shm")) ok(fcntl(fd, F_OFD_SETLK, &opens_index));
+    ok(direct = open(at(mapped_name), O_WRONLY));
     ok(source = open(at("source"), O_RDONLY));
     page = mmap(NULL, PAGE, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
     return page == MAP_FAILED ? -1 : 0;
@@ -66,7 +71,7 @@ static void expect_both(const char *changed)
     assert_memory_equal((void *)page, contents, PAGE);
     ok(msync((void *)page, PAGE, MS_SYNC));
     char stored[PAGE + 1];
-    int remote = open(on(1, "f"), O_RDONLY);
+    int remote = open(on(1, mapped_name), O_RDONLY);
     ssize_t size = read(remote, stored, sizeof stored);
     close(remote); /* before a failure, or the unmount would wait for it */
     assert_int_equal(size, PAGE);
@@ -141,7 +146,9 @@ static void test_later_store_replaces_written_bytes(void **state)
 
 static int setup(void **state) { return setup_mounts(2); }
 
-#define mapped_test(fn) cmocka_unit_test_setup_teardown(fn, map_file, unmap_file)
+#define mapped_test(fn)                                                                                                \
+    cmocka_unit_test_prestate_setup_teardown(fn, map_file, unmap_file, "f"),                                           \
+        cmocka_unit_test_prestate_setup_teardown(fn, map_file, unmap_file, "db-shm")
 
 int main(void)
 {
