@@ -18,7 +18,7 @@ static uint64_t state = 1;
 
 static void fail(const char *condition)
 {
-    fprintf(stderr, "round %u: %s\n", round_no, condition);
+    fprintf(stderr, "check failed in round %u: %s\n", round_no, condition);
     exit(1);
 }
 
