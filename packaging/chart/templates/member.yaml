@@ -28,7 +28,7 @@ containers:
       - node
       - --config=/run/quorumfs/node.conf
       {{- /* --reuse-values gives an upgrade the defaults of the old chart, which lack the newer values. */}}
-      - --keep-free={{ $v.keepFree | default "15.5%" }}
+      - --keep-free={{ include "quorumfs.keepFree" $ }}
       {{- range $v.dataDisks }}
       - --store={{ . }}
       {{- end }}
