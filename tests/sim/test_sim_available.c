@@ -1137,30 +1137,60 @@ static void begin_beside_snapshot(uint64_t seed, const char *title, uint64_t lef
     sim_sleep(w.c, 12000);
 }
 
-static void fill_logs(const char *name)
+static bool lacks_space(const struct kv_op *write)
 {
-    static const uint8_t data[PAYLOAD_BYTES] = {1};
-    struct kv_op write = {.code = KV_WRITE, .ino = create(name), .data = slice_of(data, sizeof data)};
-    const struct node *leader = w.c->servers[sim_leader(w.c)].node;
-    for (; !shortage_refuses(node_gross_room(leader), 2 * sizeof data); write.off += sizeof data) run(write);
+    return kv__space_admit(w.c->servers[sim_leader(w.c)].kv, write, write->data.n) == -ENOSPC;
 }
+
+/* The write has to wait, and all disks hang for longer than a proven shortage needs to cost a snapshot. */
+static void write_while_disks_hang(struct party *p, struct kv_op write)
+{
+    REQUIRE(lacks_space(&write));
+    for (unsigned i = 0; i < SERVERS; i++) sim_disk_hang(w.c->servers[i].disk, true);
+    p->status = 1;
+    p->call = (struct kv_call){.op = write, .done = replied, .arg = p};
+    kv_call(p->client, &p->call);
+    sim_sleep(w.c, 1200);
+    for (unsigned i = 0; i < SERVERS; i++) sim_disk_hang(w.c->servers[i].disk, false);
+    REQUIRE(sim_wait(w.c, scene_answered, &p->status, PATIENCE_MS) && p->status == 0);
+}
+
+static bool is_released(void *leader) { return !fs_next_debtor(&((struct kv_server *)leader)->store->fs, 0); }
 
 /* The worst-case overhead of all that it has lately written exceeds the free space, but that data is dead. */
 static void a_fast_recorder_costs_no_snapshot(uint64_t seed)
 {
-    enum { CLIP_BYTES = 10 * PAYLOAD_BYTES, CLIPS = 60 };
-    begin_beside_snapshot(seed, __func__, 2ULL * CLIP_BYTES);
-    for (unsigned clip = 0; clip < CLIPS; clip++) {
-        fill_by(create("clip"), CLIP_BYTES, PAYLOAD_BYTES);
+    enum { CLIP_BYTES = 20 * PAYLOAD_BYTES, CLIPS = 30 };
+    static const uint8_t data[2 * PAYLOAD_BYTES] = {1};
+    begin_beside_snapshot(seed, __func__, CLIP_BYTES);
+    const struct kv_op write = {.code = KV_WRITE, .ino = create("last"), .data = slice_of(data, sizeof data)};
+    for (unsigned clip = 0; clip <= CLIPS || !lacks_space(&write); clip++) {
+        REQUIRE(clip < 2 * CLIPS);
+        struct kv_op part = {.code = KV_WRITE, .ino = create("clip"), .data = slice_of(data, PAYLOAD_BYTES)};
+        for (; part.off < CLIP_BYTES || (clip >= CLIPS && !lacks_space(&part)); part.off += PAYLOAD_BYTES) run(part);
         run(on_name(KV_UNLINK, "clip"));
+        struct kv_server *leader = w.c->servers[sim_leader(w.c)].kv;
+        kv__orphans_ask(leader);
+        REQUIRE(sim_wait(w.c, is_released, leader, PATIENCE_MS));
     }
-    df();
-    fill_logs("clip");
-    for (unsigned i = 0; i < SERVERS; i++) sim_disk_slow(w.c->servers[i].disk, 3000);
-    run(on_name(KV_UNLINK, "clip"));
-    const uint64_t longest_ms = fill_by(create("clip"), CLIP_BYTES, PAYLOAD_BYTES);
+    write_while_disks_hang(&w.a, write);
     REQUIRE(expired() == 0);
-    assert_in_range(longest_ms, 300, PATIENCE_MS); /* A proven shortage of this length deletes a snapshot. */
+    end();
+}
+
+/* A command writes. The mounts seem silent, because their releases of the deleted clip wait for the disks. */
+static void a_slow_release_costs_no_snapshot(uint64_t seed)
+{
+    static const uint8_t data[2 * PAYLOAD_BYTES] = {1};
+    begin_beside_snapshot(seed, __func__, 2ULL * FILE_BYTES);
+    const uint64_t next = create("next");
+    struct kv_op write = {.code = KV_WRITE, .ino = create("clip"), .data = slice_of(data, PAYLOAD_BYTES)};
+    run((struct kv_op){.code = KV_WHEN_FULL_SET, .mode = KV_WHEN_FULL_KEEP});
+    while (ask(&w.a, write) == 0) write.off += PAYLOAD_BYTES;
+    run((struct kv_op){.code = KV_WHEN_FULL_SET, .mode = KV_WHEN_FULL_DELETE});
+    run(on_name(KV_UNLINK, "clip"));
+    write_while_disks_hang(&w.backup, (struct kv_op){.code = KV_WRITE, .ino = next, .data = {data, sizeof data}});
+    REQUIRE(expired() == 0);
     end();
 }
 
@@ -1420,6 +1450,7 @@ SCENARIO(a_small_snapshot_makes_space_at_once, 3)
 SCENARIO(writes_end_a_few_segments_beyond_zero, 2)
 SCENARIO(dead_data_is_used_before_snapshots, 1)
 SCENARIO(a_fast_recorder_costs_no_snapshot, 4)
+SCENARIO(a_slow_release_costs_no_snapshot, 4)
 SCENARIO(brief_shortages_do_not_add_up, 2)
 SCENARIO(an_idle_mount_costs_no_snapshot, 2)
 SCENARIO(a_snapshot_yields_beside_an_idle_mount, 2)
@@ -1463,6 +1494,7 @@ int main(void)
         cmocka_unit_test(test_writes_end_a_few_segments_beyond_zero),
         cmocka_unit_test(test_dead_data_is_used_before_snapshots),
         cmocka_unit_test(test_a_fast_recorder_costs_no_snapshot),
+        cmocka_unit_test(test_a_slow_release_costs_no_snapshot),
         cmocka_unit_test(test_brief_shortages_do_not_add_up),
         cmocka_unit_test(test_an_idle_mount_costs_no_snapshot),
         cmocka_unit_test(test_a_snapshot_yields_beside_an_idle_mount),

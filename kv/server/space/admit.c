@@ -264,6 +264,11 @@ static void consider_orphans(struct applicant *a, struct prospects *p)
     if (p->mount_suffices) end_wait(a); /* The deadlines begin once that mount is here. */
 }
 
+static uint64_t count_release(const struct fs *fs, const struct kv_op *op)
+{
+    return op->code == KV_RELEASE && op->data.n;
+}
+
 static void consider_reuse(const struct applicant *a, struct prospects *p)
 {
     struct kv_server *s = a->server;
@@ -273,6 +278,7 @@ static void consider_reuse(const struct applicant *a, struct prospects *p)
     const bool has_room = p->lack.may_fit && !p->balance.placing;
     const bool moves = kv__reclaim_may_free(kv__defrag_reclaim(s), p->useful);
     p->frees = moves || p->balance.rearranging || fs_unswept(&s->store->fs) || kv__defrag_may_free(s, a->op->ino);
+    p->frees |= kv__propose_sum(s, count_release) > 0; /* Until its commit, the mount seems silent. */
     patient |= has_room && !p->balance.keeps_snapshots && p->lack.compacts && time_waited(a) < COMPACTION_NS;
     patient |= moves && kv__reclaim_is_advancing(kv__defrag_reclaim(s));
     p->reuses = (p->died >= p->useful || has_room || p->frees) && patient;
