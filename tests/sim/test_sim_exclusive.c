@@ -23,6 +23,7 @@
 #include "mount/cache/cache.h"
 #include "kv/exclusive.h"
 #include "kv/handover.h"
+#include "kv/lock/table.h"
 #include "kv/store/session.h"
 #include "sim/cluster.h"
 
@@ -657,6 +658,29 @@ static void test_others_write_below_the_level(void **state)
     check_file_and_stop();
 }
 
+/* Another mount has been delegated the volume's locks, and does not return them. Below the level, no query follows. */
+static void test_a_recall_is_no_grant(void **state)
+{
+    struct machine *next = start_at(2, LEVEL_0_12), *delegate = next + 1;
+    const struct kv_op close = {.code = KV_SESSION_CLOSE};
+    struct buf lock = {0};
+    assert_int_equal(call_through(next->client, close), 0);
+    stop_process(delegate);
+    start_process(delegate, false);
+    kv_volume_lock_encode(&lock);
+    const struct kv_op request = {
+        .code = KV_LOCK, .ino = w.volume, .mode = LOCK_SET, .flags = LOCK_DELEGATE, .data = buf_slice(&lock)};
+    assert_int_equal(call_through(delegate->client, request), 0);
+    buf_free(&lock);
+    mount_volume(next, 0);
+    work(2000);
+    assert_int_equal(next->state, WAITING);
+    assert_int_equal(call_through(delegate->client, close), 0);
+    await_takeover(next);
+    expect_to_serve(next, "the end of the delegation");
+    check_file_and_stop();
+}
+
 /* A program of 0.12.0 marks a volume with the attribute, asks for that, and cannot decode the option in a list. */
 static void test_the_previous_release_sees_an_exclusive_volume(void **state)
 {
@@ -778,6 +802,7 @@ int main(void)
         cmocka_unit_test(test_waiting_mount_releases_deleted_files),
         cmocka_unit_test(test_no_restore_under_a_sleeping_holder),
         cmocka_unit_test(test_others_write_below_the_level),
+        cmocka_unit_test(test_a_recall_is_no_grant),
         cmocka_unit_test(test_the_previous_release_sees_an_exclusive_volume),
         cmocka_unit_test(test_late_write_back_is_rescued),
         cmocka_unit_test(test_command_keeps_its_hold_or_stops_writing),

@@ -246,6 +246,35 @@ static void a_quiet_directory_is_soon_leased_again(void **state)
     rig_stop(&rig);
 }
 
+static enum kv_lease acquire_for_writing(uint32_t flags)
+{
+    struct kv__holder holder;
+    struct buf request = {0};
+    const uint64_t session = kv_client_session(rig.a.client);
+    assert_true(kv__holder_load(leader_map(&rig), session, &holder));
+    kv_lease_request_encode(&(struct kv_lease_request){.ino = dir, .level = KV_LEASE_EXCLUSIVE}, &request);
+    struct kv_call call = {
+        .op = {.code = KV_LEASE_ACQUIRE, .off = holder.epoch, .flags = flags, .data = buf_slice(&request)},
+        .done = on_done};
+    kv_call(rig.a.client, &call);
+    sim_sleep(rig.cluster, 50);
+    buf_free(&request);
+    assert_true(kv__holder_load(leader_map(&rig), session, &holder));
+    return kv__lease_get(leader_map(&rig), &holder, dir);
+}
+
+/* Stored logs have such requests, from mounts of 0.10.0, and must replay as they did. */
+static void a_request_that_knows_no_passages_gets_no_write_back(void **state)
+{
+    prepare();
+    rig_warm(&rig.a, FS_ROOT_INO, "d");
+    for (unsigned i = 0; i < 4; i++) fill(&rig.kv);
+    assert_true(cache_has_passage(rig.b.cache, dir));
+    assert_int_equal(acquire_for_writing(0), KV_LEASE_SHARED);
+    assert_int_equal(acquire_for_writing(KV_LEASE_PASSAGES), KV_LEASE_EXCLUSIVE);
+    rig_stop(&rig);
+}
+
 static void a_lent_name_outlasts_other_changes_but_not_its_own(void **state)
 {
     start_busy();
@@ -358,6 +387,7 @@ int main(void)
         cmocka_unit_test(a_frozen_reader_delays_only_changes_of_permissions),
         cmocka_unit_test(a_frozen_writer_delays_no_walk),
         cmocka_unit_test(an_unused_passage_is_returned),
+        cmocka_unit_test(a_request_that_knows_no_passages_gets_no_write_back),
         cmocka_unit_test(a_quiet_directory_is_soon_leased_again),
         cmocka_unit_test(a_lent_name_outlasts_other_changes_but_not_its_own),
         cmocka_unit_test(a_name_that_is_used_all_the_time_is_lent_within_its_first_second),

@@ -4,6 +4,9 @@
 #include "tests/sim/laws/story.h"
 
 #include "admin/recover/recover_return.h"
+#include "kv/server/server.h"
+#include "kv/space/place.h"
+#include "kv/store/space/bands.h"
 #include "raft/data/data_priv.h"
 #include "raft/log/planes.h"
 #include "raft/node/node_priv.h"
@@ -288,6 +291,17 @@ static void lost_page_costs_only_its_file(uint64_t seed)
     laws_free(w);
 }
 
+/* The leader reads the rows again before any member has repeated its report. */
+static uint64_t lost_after_rows_change(const struct laws *w)
+{
+    const struct kv_server *leader = w->cluster->servers[sim_leader(w->cluster)].kv;
+    struct kv_copies_status status;
+    for (size_t i = 0; i < kv__bands_count(leader->store); i++)
+        kv__place_band_changed(leader->place, kv__band_size_at(leader->store, i).last);
+    kv__place_status(leader->place, &status);
+    return status.bytes_by_copies[0];
+}
+
 /* The member with the bad page also gets a missing column of each band that both dead members held. */
 static void lost_page_is_told_from_lost_columns(uint64_t seed)
 {
@@ -308,6 +322,7 @@ static void lost_page_is_told_from_lost_columns(uint64_t seed)
     REQUIRE(w, files_with(w, 4, 0) == doomed && scrub_and_read(w) > doomed);
     const uint64_t lost = laws_copies(w)->bytes_by_copies[0];
     REQUIRE(w, lost > doomed * FILE_BYTES && lost < (doomed + 1) * FILE_BYTES);
+    REQUIRE(w, lost_after_rows_change(w) == lost);
     laws_free(w);
 }
 
