@@ -18,7 +18,7 @@ from .workloads import timed
 
 WORKERS = 6
 LINES = 580_000
-INPUTS = {"plain": "log.csv", "gzip": "log.gz", "rotated": "rotated"}
+INPUTS = {"plain": "log", "gzip": "log.gz", "rotated": "rotated"}
 ROWS = [*INPUTS, "existing"]
 ROTATED = {"log": 8, "log.1": 22, "log.2.gz": 15, "log.3.gz": 40, "log.4.gz": 10, "log.5.gz": 5}  # in percent
 MAPPER = """import collections, hashlib, sys
@@ -45,7 +45,8 @@ def write_logs(count: int) -> None:
     random.seed(1)
     lines = [f"user{random.randrange(100_000)},/page{random.randrange(500)},{random.randrange(9000)},"
              f"{1700000000 + n},Mozilla/5.0 (X11; Linux x86_64) Gecko Firefox/115.0\n".encode() for n in range(count)]
-    files = {"log.csv": lines, "log.gz": lines, "pages.csv": [b"/page%d,title\n" % n for n in range(0, 500, 10)]}
+    files = {"log": lines, "log.csv": lines, "log.gz": lines,
+             "pages.csv": [b"/page%d,title\n" % n for n in range(0, 500, 10)]}
     before = 0
     for name, percent in ROTATED.items():
         files[f"rotated/{name}"] = lines[count * before // 100:count * (before + percent) // 100]
