@@ -3,10 +3,11 @@
 other systems really had, and shows which test catches it.
 
 A mutant is tests/mutants/NAME.patch: a line that tells the bug, a line 'Caught by: PROGRAM [SEEDS][, ...]' (tests as meson
-names them, in the order in which they are tried), perhaps 'Quick: yes' and 'Only: NAME' (the test or story to run,
-as in QFS_ONLY), then a unified diff. It is applied to a copy of the
-source tree in build-mutants/, which is built there as far as the programs need it, and taken back afterwards. A patch that
-does not apply, a program that does not exist or a mutant that does not compile ends the run: the museum is out of date.
+names them, in the order in which they are tried), perhaps 'Quick: yes' and 'Only: NAME' (the test or story to run, as in
+QFS_ONLY) and 'Before Linux: 7.3' (later kernels hide the bug, so it is skipped there), then a unified diff. It is applied to a
+copy of the source tree in build-mutants/, which is built there as far as the programs need it, and taken back afterwards. A
+patch that does not apply, a program that does not exist or a mutant that does not compile ends the run: the museum is out of
+date.
 All patches have to apply, also those that are not run.
 
 Caught is a mutant only if a program ends with the words of a check, an assertion or a checker, which are shown; it may use
@@ -66,6 +67,10 @@ def die(text):
     sys.exit(2)
 
 
+def version(text):
+    return [int(number) for number in re.findall(r"\d+", text)[:2]]
+
+
 class Mutant:
     def __init__(self, path):
         self.path = path
@@ -77,6 +82,7 @@ class Mutant:
         fields = dict(l.split(": ", 1) for l in lines[1:] if ": " in l)
         self.quick = fields.get("Quick") == "yes"
         self.only = fields.get("Only")
+        self.hidden = "Before Linux" in fields and version(os.uname().release) >= version(fields["Before Linux"])
         self.programs = [(p.split() + [None])[:2] for p in re.split(r", *", fields.get("Caught by", "")) if p]
         self.files = sorted(set(re.findall(r"^\+\+\+ b/(\S+)", self.diff, re.M)))
         if not self.programs or not self.files:
@@ -239,6 +245,10 @@ def main():
     if "--check" in args:
         print(f"all {len(every)} patches apply")
         return
+    for m in mutants:
+        if m.hidden:
+            print(f"SKIPPED: {m.name}, because this kernel hides its bug")
+    mutants = [m for m in mutants if not m.hidden]
     sync_tree()
     known = programs()
     for m in mutants:

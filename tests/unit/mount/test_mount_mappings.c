@@ -909,5 +909,6 @@ int main(void)
         mapped_test(test_lost_delegation_spares_a_clean_mapping),
         mapped_test(test_lost_lock_stops_page_faults),
     };
+    cmocka_set_test_filter(getenv("QFS_ONLY"));
     return cmocka_run_group_tests(tests, setup, teardown);
 }
