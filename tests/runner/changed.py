@@ -112,6 +112,8 @@ def texts_of_real_tests():
 
 def uses(text, path):
     """Whether a file of the real tests names another file, or loads it as a Python module."""
+    if path.stem not in text:
+        return False
     imports = path.suffix == ".py" and re.search(rf"{LOADS_MODULE}\b{path.stem}\b", text, re.M)
     return bool(imports) or f"{path.parent.name}/{path.name}" in text
 
@@ -120,7 +122,7 @@ def cases_using(paths):
     """Returns the cases among these files, and those that use one of the files, directly or through other files."""
     found = [Path(TOP, path) for path in paths]
     for path in found:
-        found += [user for user, text in texts_of_real_tests().items() if user not in found and uses(text, path)]
+        found += [user for user, text in texts_of_real_tests().items() if uses(text, path) and user not in found]
     return set(found).intersection(all_cases())
 
 
