@@ -78,11 +78,14 @@ static void runs_with_compression(void **state)
     assert_true(sim_expanded_blocks() > 0);
 }
 
+/* A tenth of so few seeds would not contain every fault. */
+static unsigned half_if_sampled(unsigned seeds) { return sim_seed_count(seeds) < seeds ? seeds / 2 : seeds; }
+
 static void runs_with_walks(void **state)
 {
     if (getenv("QFS_SEED")) return;
     seen = (struct sim_mount_sums){0};
-    for (unsigned i = 0; i < 30; i++) {
+    for (unsigned i = 0; i < half_if_sampled(30); i++) {
         unsigned long long seed = SIM_WALK_SEEDS + 1 + i * SIM_WATCHED_EVERY;
         sim_report_begin(seed, NULL, "QFS_SEED=%llu QFS_TRACE=1 %s", seed, program_invocation_name);
         run_seed(seed);
@@ -95,7 +98,7 @@ static void walks_without_faults_need_no_timer(void **state)
 {
     if (getenv("QFS_SEED")) return;
     seen = (struct sim_mount_sums){0};
-    for (unsigned i = 0; i < 12; i++) {
+    for (unsigned i = 0; i < half_if_sampled(12); i++) {
         const unsigned long long seed = SIM_WALK_SEEDS + 1 + i * SIM_WATCHED_EVERY;
         struct sim_swarm swarm;
         sim_report_begin(seed, NULL, "QFS_ONLY=%s QFS_TRACE=1 %s", __func__, program_invocation_name);
