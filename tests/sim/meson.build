@@ -7,7 +7,7 @@ foreach name : ['raft', 'cluster', 'damage', 'space', 'linear', 'member', 'cow',
   'rollback', 'columns']
   test('sim-' + name, executable('test_sim_' + name, 'test_sim_' + name + '.c', dependencies: [sim_cluster_dep, cmocka]),
     suite: {'space': ['sim', 'slow'], 'damage': ['optimized', 'slow'], 'cluster': 'heavy', 'thin': 'heavy',
-      'bands': 'heavy', 'scrub': 'heavy'}.get(name, 'unit'),
+      'bands': 'heavy', 'scrub': 'heavy', 'scale': 'heavy', 'columns': 'heavy'}.get(name, 'unit'),
     timeout: 600)
 endforeach
 
@@ -28,14 +28,14 @@ test('sim-rebuild', executable('test_sim_rebuild', 'test_sim_rebuild.c', depende
 foreach name : ['locks', 'lock_faults']
   test('sim-' + name.replace('_', '-'),
     executable('test_sim_' + name, 'test_sim_' + name + '.c', 'lock_rig.c', dependencies: [sim_cluster_dep, cmocka]),
-    suite: name == 'lock_faults' ? 'heavy' : 'unit', timeout: 600)
+    suite: 'heavy', timeout: 600)
 endforeach
 
 test('sim-exclusive', executable('test_sim_exclusive', 'test_sim_exclusive.c', dependencies: [sim_cluster_dep, cmocka]),
   suite: 'optimized', timeout: 600)
 
 test('sim-cache', executable('test_sim_cache', 'test_sim_cache.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
-  suite: 'unit', timeout: 600)
+  suite: 'heavy', timeout: 600)
 test('sim-cache-limits',
   executable('test_sim_cache_limits', 'test_sim_cache_limits.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
   suite: 'unit', timeout: 600)
@@ -53,7 +53,7 @@ test('sim-defrag', executable('test_sim_defrag', 'test_sim_defrag.c', 'cache_rig
 test('sim-reclaim', executable('test_sim_reclaim', 'test_sim_reclaim.c', dependencies: [sim_cluster_dep, cmocka]),
   suite: 'optimized', timeout: 600)
 test('sim-reserve', executable('test_sim_reserve', 'test_sim_reserve.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
-  suite: 'unit', timeout: 600)
+  suite: 'heavy', timeout: 600)
 test('sim-refusals', executable('test_sim_refusals', 'test_sim_refusals.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
   suite: 'unit', timeout: 600)
 test('sim-relay', executable('test_sim_relay', 'test_sim_relay.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
@@ -63,7 +63,7 @@ foreach name : ['compression', 'kept', 'kept_rule', 'new_files', 'paths', 'scans
   test('sim-' + name.replace('_', '-'),
     executable('test_sim_' + name, 'test_sim_' + name + '.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka],
       link_args: name == 'kept' ? ['-Wl,--wrap=cache_write_through'] : []),
-    suite: name in ['scans', 'turns'] ? 'heavy' : 'unit', timeout: 600)
+    suite: name in ['kept', 'scans', 'turns'] ? 'heavy' : 'unit', timeout: 600)
 endforeach
 test('sim-snapshots',
   executable('test_sim_snapshots', 'test_sim_snapshots.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
@@ -83,7 +83,7 @@ test('sim-memory', executable('test_sim_memory', 'test_sim_memory.c', 'cache_rig
 test('sim-loans', executable('test_sim_loans', 'test_sim_loans.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
   suite: 'unit', timeout: 600)
 test('sim-orphans', executable('test_sim_orphans', 'test_sim_orphans.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
-  suite: 'unit', timeout: 600)
+  suite: 'heavy', timeout: 600)
 test('sim-watched', executable('test_sim_watched', 'test_sim_watched.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
   suite: 'optimized', timeout: 600)
 test('sim-gaps', executable('test_sim_gaps', 'test_sim_gaps.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),

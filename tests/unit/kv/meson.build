@@ -7,7 +7,7 @@ foreach name : ['access', 'confine', 'defaults', 'enroll', 'entries', 'entries_m
 endforeach
 foreach name, objects : kv_tests
   test('kv-' + name.replace('_', '-'), executable('test_kv_' + name, 'test_kv_' + name + '.c', objects: objects, dependencies: [kv_dep, cmocka]),
-    suite: {'limits': ['optimized', 'slow'], 'watch': 'optimized'}.get(name, 'unit'), timeout: 300)
+    suite: {'limits': ['optimized', 'slow'], 'watch': 'optimized', 'entries': 'heavy', 'server': 'heavy'}.get(name, 'unit'), timeout: 300)
 endforeach
 test('kv-bounds', executable('test_kv_bounds', 'test_kv_bounds.c', 'bounds_rows.c', 'bounds_scene.c', objects: kv_rig_objects,
   dependencies: [kv_dep, cmocka]), suite: 'optimized', timeout: 300)
