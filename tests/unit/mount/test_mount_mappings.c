@@ -849,7 +849,18 @@ static void test_a_flag_overrides_o_append(void **state)
     assert_int_equal(first_byte(b.fd), 'x');
 }
 
-static int setup(void **state) { return setup_mounts(2); }
+/* The first notifier thread closes its copies of this program's descriptors. On Linux 6.12, that would wait for a
+ * write that a test holds up, so the threads start before any file is open. */
+static int setup(void **state)
+{
+    const int err = setup_mounts(2);
+    for (unsigned mount = 0; !err && mount < 2; mount++) {
+        standin_occupy_notifiers(s, mount, true);
+        usleep(200000);
+        standin_occupy_notifiers(s, mount, false);
+    }
+    return err;
+}
 
 /* A failed test leaves files open, for which an unmount would wait for ever. */
 static int teardown(void **state)
