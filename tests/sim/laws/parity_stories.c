@@ -144,7 +144,8 @@ static void scrub_covers_the_old_code_during_a_change(uint64_t seed)
     await_change(w, 0);
     laws_scrub(w);
     await_code(w, 0, 3);
-    REQUIRE(w, m->scrubbed_at && log_scrub_record(m->server->node->log)->last.bytes >= DATA_BYTES / 2);
+    for (uint64_t end = laws_now(w) + CODING_MS; !m->scrubbed_at; laws_sleep(w, 1000)) REQUIRE(w, laws_now(w) < end);
+    REQUIRE(w, log_scrub_record(m->server->node->log)->last.bytes >= DATA_BYTES / 2);
     story_end(w);
 }
 
