@@ -199,17 +199,24 @@ static void full_and_down(uint64_t seed)
     if (reports(&c->servers[l], "\ncommit_stalled 1") || reports(sound, "\nlog_blocked 1")) sim_fail(c, "a sound node complains");
     sim_server_end(c, l, SIM_KILLED);
     sim_sleep(c, 10000);
-    if (!reports(sound, "\ncommit_stalled 1")) sim_fail(c, "the new leader does not say that it cannot commit");
+    const struct sim_server *next = reports(full, "\nrole leader") ? full : sound;
+    if (!reports(next, "\ncommit_stalled 1")) sim_fail(c, "the new leader does not say that it cannot commit");
     int status = 1;
     struct kv_call call = {.op = {.code = KV_PUT, .name = slice_str("waits")}, .done = scene_call_done, .arg = &status};
     kv_call(s.kv, &call);
     sim_sleep(c, 20000);
     const char *reason = kv_client_waiting(s.kv, why);
     if (!reason || !strstr(reason, "the leader does not complete")) sim_fail(c, "the client says: %s", reason ? reason : "nothing");
+    if (status != (next == full ? -ENOSPC : 1)) sim_fail(c, "the write has ended with %d", status);
     sim_server_start(c, l);
+    if (next == full) { /* It has refused the write at once, and must hand over now. */
+        sim_sleep(c, 5000);
+        status = 1;
+        kv_call(s.kv, &call);
+    }
     if (!sim_wait(c, scene_answered, &status, 60000) || status) sim_fail(c, "the write did not complete");
     if (kv_client_waiting(s.kv, why)) sim_fail(c, "the client still says: %s", why);
-    if (reports(sound, "\ncommit_stalled 1")) sim_fail(c, "it still says so");
+    if (reports(next, "\ncommit_stalled 1")) sim_fail(c, "it still says so");
     series_end(c, &s);
     sim_cluster_free(c);
 }
