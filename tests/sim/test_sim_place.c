@@ -488,14 +488,15 @@ static void counts_only_the_lost_part(uint64_t seed)
         log_drop(s->node->log, load_u64(indexes.p), load_u64(indexes.p + 8), &(uint32_t){UINT32_MAX});
         data_refill(s->node->data, 0);
     }
+    uint64_t lost = 2; /* values; further ones can share the entry of the second */
+    while (load_u64(indexes.p + 8 * lost) == load_u64(indexes.p + 8)) lost++;
     buf_free(&indexes);
     sim_sleep(rig.c, 600000); /* Lost data is by now requested only rarely. */
-    REQUIRE(status().bytes_by_copies[0] == 2 * VALUE_BYTES);
-    delete_oldest(1);
-    sim_sleep(rig.c, 8000);
-    REQUIRE(status().bytes_by_copies[0] == VALUE_BYTES);
-    delete_oldest(1);
-    sim_sleep(rig.c, 8000);
+    for (; lost; lost--) {
+        REQUIRE(status().bytes_by_copies[0] == lost * VALUE_BYTES);
+        delete_oldest(1);
+        sim_sleep(rig.c, 8000);
+    }
     REQUIRE(status().bytes_by_copies[0] == 0 && status().bytes_by_copies[status().effective] == live_bytes());
     end();
 }
