@@ -5,6 +5,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include <cmocka.h>
 #include <unistd.h>
@@ -13,11 +14,17 @@
 
 static void test_entries(void **state)
 {
-    LISTING(threads, "/proc/self/task");
-    assert_true(listing_next(&threads));
-    assert_true(threads.name[0] != '.');
-    assert_false(listing_next(&threads));
-    assert_int_equal(threads.err, 0);
+    char path[] = "/tmp/qfs-listing-XXXXXX";
+    assert_non_null(mkdtemp(path));
+    LISTING(entries, path);
+    assert_int_equal(symlinkat("target", entries.fd, "only"), 0);
+    rewinddir(entries.stream);
+    assert_true(listing_next(&entries));
+    assert_string_equal(entries.name, "only");
+    assert_false(listing_next(&entries));
+    assert_int_equal(entries.err, 0);
+    assert_int_equal(unlinkat(entries.fd, "only", 0), 0);
+    assert_int_equal(rmdir(path), 0);
 }
 
 static void test_numbers(void **state)
