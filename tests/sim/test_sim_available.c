@@ -95,11 +95,16 @@ static void replied(struct kv_call *call, const struct kv_reply *reply)
     put_bytes(&p->reply, reply->data);
 }
 
-static int ask(struct party *p, struct kv_op op)
+static void start_call(struct party *p, struct kv_op op)
 {
     p->status = 1;
     p->call = (struct kv_call){.op = op, .done = replied, .arg = p};
     kv_call(p->client, &p->call);
+}
+
+static int ask(struct party *p, struct kv_op op)
+{
+    start_call(p, op);
     REQUIRE(sim_wait(w.c, scene_answered, &p->status, PATIENCE_MS));
     return p->status;
 }
@@ -1147,9 +1152,7 @@ static void write_while_disks_hang(struct party *p, struct kv_op write)
 {
     REQUIRE(lacks_space(&write));
     for (unsigned i = 0; i < SERVERS; i++) sim_disk_hang(w.c->servers[i].disk, true);
-    p->status = 1;
-    p->call = (struct kv_call){.op = write, .done = replied, .arg = p};
-    kv_call(p->client, &p->call);
+    start_call(p, write);
     sim_sleep(w.c, 1200);
     for (unsigned i = 0; i < SERVERS; i++) sim_disk_hang(w.c->servers[i].disk, false);
     REQUIRE(sim_wait(w.c, scene_answered, &p->status, PATIENCE_MS) && p->status == 0);
@@ -1197,15 +1200,11 @@ static void a_slow_release_costs_no_snapshot(uint64_t seed)
 static void punch_for_a(struct timer *t)
 {
     const uint64_t *round = t->arg;
-    w.b.status = 1;
-    w.b.call = (struct kv_call){.op = {.code = KV_FALLOCATE,
-                                       .flags = FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
-                                       .ino = m.state,
-                                       .off = *round * FILE_BYTES,
-                                       .len = FILE_BYTES},
-                                .done = replied,
-                                .arg = &w.b};
-    kv_call(w.b.client, &w.b.call);
+    start_call(&w.b, (struct kv_op){.code = KV_FALLOCATE,
+                                    .flags = FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
+                                    .ino = m.state,
+                                    .off = *round * FILE_BYTES,
+                                    .len = FILE_BYTES});
 }
 
 /* Whenever a write has waited for 100 ms, the other mount frees space. */
