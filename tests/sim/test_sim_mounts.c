@@ -78,7 +78,7 @@ static void runs_with_compression(void **state)
     assert_true(sim_expanded_blocks() > 0);
 }
 
-/* A tenth of so few seeds would not contain every fault. */
+/* The seeds that remain must contain every fault that their test asserts. */
 static unsigned half_if_sampled(unsigned seeds) { return sim_seed_count(seeds) < seeds ? seeds / 2 : seeds; }
 
 static void runs_with_walks(void **state)
