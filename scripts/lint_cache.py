@@ -12,6 +12,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 UNUSED_SECONDS_MAX = 30 * 24 * 3600
+CLOCK_TICK_SECONDS = 0.01   # The times of files may lag the clock by this much.
 CONFIGURATIONS = {
     "clang-format": (".clang-format", "_clang-format"),
     "clang-tidy": (".clang-tidy",),
@@ -27,11 +28,8 @@ def version_of(linter: str) -> str:
     return re.sub(r".*Host CPU.*", "", subprocess.check_output([linter, "--version"], text=True))
 
 
-def c_includes(name: str, flags: list[str]) -> list[str] | None:
-    """Asks the preprocessor for all headers of a file, including the system's. Returns None if it fails."""
-    own = [flag for flag in flags if flag.startswith(("-D", "-I", "-std=", "-x"))]
-    done = subprocess.run(["cc", *own, "-M", "-MT", "rule", name], capture_output=True, text=True)
-    return None if done.returncode else shlex.split(done.stdout.replace("\\\n", " "))[1:]
+def hash_of(*facts: object) -> str:
+    return hashlib.sha256(json.dumps(facts).encode()).hexdigest()
 
 
 def shell_includes(name: str, scripts: list[str]) -> list[str]:
@@ -61,8 +59,11 @@ def digest_of(name: str) -> str | None:
 class Cache:
     """Each pass is an empty file, whose name is the hash of everything that the linter reads. A failure is not kept."""
 
-    def __init__(self, top: Path) -> None:
+    def __init__(self, top: Path, files: list[str]) -> None:
         self.top = str(top)
+        self.paths: dict[str, list[str]] = {}
+        for name in files:
+            self.paths.setdefault(os.path.basename(name), []).append(name)
         self.folder = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "quorumfs", "lint")
 
     def key(self, command: list[str], inputs: Iterable[str]) -> str:
@@ -70,9 +71,33 @@ class Cache:
         files = {name.removeprefix(self.top + "/") for name in inputs}
         folders = {folder for name in files if not os.path.isabs(name) for folder in Path(name).parents}
         files |= {str(folder / name) for folder in folders for name in CONFIGURATIONS[command[0]]}
-        facts = [version_of(command[0]), [word.replace(self.top, "") for word in command],
-                 [(name, digest_of(name)) for name in sorted(files)]]
-        return hashlib.sha256(json.dumps(facts).encode()).hexdigest()
+        return hash_of(version_of(command[0]), [word.replace(self.top, "") for word in command],
+                       [(name, digest_of(name)) for name in sorted(files)])
+
+    def state_of(self, includes: list[str]) -> str:
+        """The hash of these files, and of the paths of the checkout's files that could hide them."""
+        return hash_of([(name, digest_of(name), self.paths.get(os.path.basename(name))) for name in includes])
+
+    def c_includes(self, name: str, flags: list[str]) -> list[str] | None:
+        """Returns a file and all its headers, including the system's, or None if the preprocessor fails.
+
+        The preprocessor's answer is kept for as long as the state of those files is the same."""
+        own = [flag for flag in flags if flag.startswith(("-D", "-I", "-std=", "-x"))]
+        command = ["cc", *own, "-M", "-MT", "rule", name]
+        key = hash_of([word.replace(self.top, "") for word in (*command, os.environ["CPATH"])])
+        if self.has(key):
+            state, *includes = (self.folder / key).read_text().split("\n")
+            if state == self.state_of(includes):
+                return includes
+        start = time.time() - CLOCK_TICK_SECONDS
+        done = subprocess.run(command, capture_output=True, text=True)
+        if done.returncode:
+            return None
+        includes = [path.removeprefix(self.top + "/") for path in shlex.split(done.stdout.replace("\\\n", " "))[1:]]
+        state = self.state_of(includes)
+        if all(os.path.getctime(path) < start for path in includes):    # A file may have been edited meanwhile.
+            self.add(key, "\n".join([state, *includes]))
+        return includes
 
     def has(self, key: str) -> bool:
         try:
@@ -81,11 +106,11 @@ class Cache:
             return False
         return True
 
-    def add(self, key: str) -> None:
+    def add(self, key: str, text: str = "") -> None:
         """A cache that cannot be written only costs time."""
         with contextlib.suppress(OSError):
             self.folder.mkdir(parents=True, exist_ok=True)
-            (self.folder / key).touch()
+            (self.folder / key).write_text(text)
 
     def prune(self) -> None:
         with contextlib.suppress(OSError):

@@ -9,6 +9,7 @@ import sys
 import tempfile
 import unittest
 from pathlib import Path
+from unittest import mock
 
 SCRIPTS = Path(__file__).resolve().parents[2] / "scripts"
 DIVIDES = '#include "outer.h"\n\nint half(int x) { return x / divisor(); }\n'
@@ -66,6 +67,21 @@ class Cache(unittest.TestCase):
         self.lint("src/half.c")
         self.write("src/outer.h", "static inline int divisor(void) { return 0; }\n")
         self.lint("src/half.c", finding="Division by zero")
+
+    def test_a_header_that_is_included_later_invalidates_the_result(self):
+        self.lint("src/half.c")
+        self.write("inner.h", '#include "late.h"\n')
+        self.write("late.h", FILES["inner.h"])
+        self.lint("src/half.c")
+        self.write("late.h", FILES["inner.h"].replace("2", "0"))
+        self.lint("src/half.c", finding="Division by zero")
+
+    def test_unchanged_files_are_not_preprocessed_again(self):
+        self.lint("src/half.c")
+        self.write("build/cc", "#!/bin/sh\nexit 1\n")
+        (self.top / "build/cc").chmod(0o755)
+        with mock.patch.dict(os.environ, PATH=f"{self.top}/build:{os.environ['PATH']}"):
+            self.assertEqual(self.lint("src/half.c"), 0)
 
     def test_a_changed_file_is_checked_again(self):
         self.lint("src/half.c")
