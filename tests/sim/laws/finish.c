@@ -59,16 +59,16 @@ bool laws_is_safe(struct laws *w, const struct change_intent *intent)
     if (intent->kind == CHANGE_DISKS) /* A disk stays while it may have the remains of lost data. */
         return !w->machines[intent->node - 1].off && !(intent->disks.removed[0] && sim_has_lost_data(w->cluster));
     const struct headcount h = count_after(w, intent);
-    const struct kv_copies *settings = &laws_copies(w)->settings;
+    const struct kv_copies settings = laws_copies(w)->settings; /* laws_reports() replaces the status. */
     if (h.running <= h.voters / 2) return false;
     if (!intent->leaves) return true;
-    if (h.storage < settings->min) return false;
+    if (h.storage < settings.min) return false;
     /* Lost data that has returned from a snapshot has no record, but the member may have its remains. */
     if (sim_has_lost_data(w->cluster) && laws_reports(w, PROBLEM_DATA_UNREACHABLE, 0, "")) return false;
     if (h.running < h.voters && !w->machines[intent->leaves - 1].off && laws_snapshot_is_out_of_reach(w)) return false;
     uint64_t columns = max_u64(laws_copies(w)->parity.columns, 1);
     laws_each_file(f, w) columns = max_u64(columns, f->k);
-    uint64_t holders = min_u64(kv_copies_effective(settings, h.voters, h.storage) + columns - 1, h.storage);
+    uint64_t holders = min_u64(kv_copies_effective(&settings, h.voters, h.storage) + columns - 1, h.storage);
     return w->machines[intent->leaves - 1].off || h.running_storage >= holders;
 }
 
