@@ -19,8 +19,9 @@ static int get_attributes(const char *path, struct stat *st, struct fuse_file_in
 
 static int read_link(const char *path, char *target, size_t size)
 {
-    const struct slow_links *links = fuse_get_context()->private_data;
-    return links->resolve(links->arg, path + 1, target, size);
+    const struct fuse_context *context = fuse_get_context();
+    const struct slow_links *links = context->private_data;
+    return links->resolve(links->arg, context->pid, path + 1, target, size);
 }
 
 static int list_nothing(const char *path, void *list, fuse_fill_dir_t add, off_t offset, struct fuse_file_info *file,

@@ -4,10 +4,11 @@
 #define QFS_MOUNT_SLOW_LINKS_H
 
 #include <stddef.h>
+#include <sys/types.h>
 
 struct slow_links {
     /* Writes the target as a string, or returns a negative errno. It may block, and runs in several threads at once. */
-    int (*resolve)(void *arg, const char *name, char *target, size_t size);
+    int (*resolve)(void *arg, pid_t caller, const char *name, char *target, size_t size);
     void *arg;
 };
 

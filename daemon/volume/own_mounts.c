@@ -138,9 +138,9 @@ static off_t count_sweep(const char *path)
 }
 
 /* Unlike mount_device(), this does not count as a use of the mount. */
-static dev_t listed_device(const char *point)
+static dev_t listed_device(pid_t process, const char *point)
 {
-    struct mounts table = mounts_read(0);
+    struct mounts table = mounts_read(process);
     dev_t device = 0;
     for (size_t i = 0; i < table.n; i++)
         if (strcmp(table.v[i].point, point) == 0) device = table.v[i].device;
@@ -158,7 +158,7 @@ static bool is_abandoned(const struct own_mount *m)
 
 static void review(const struct own_mount *m, bool is_sweep)
 {
-    const dev_t device = listed_device(m->point);
+    const dev_t device = listed_device(0, m->point);
     const bool has_users = rmdir(m->users) != 0 && errno != ENOENT;
     if (device && has_container(device, m->point)) {
         const int fd = open(m->idle, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
@@ -245,6 +245,16 @@ static json_t *check_volume(const struct own_mount *m, const char *name, const c
     return same ? NULL : driver_error("containers on this host still use a removed volume %s; stop them first", name);
 }
 
+/* In a namespace to which the mount has not propagated, its path leads to the local disk. */
+static json_t *check_propagation(const struct own_mount *m, const char *name, pid_t caller)
+{
+    if (listed_device(caller, m->point) == listed_device(0, m->point)) return NULL;
+    review(m, false);
+    return driver_error("volume %s: the engine does not see new mounts of this host; run `mount --make-rshared /` "
+                        "before it starts, and give it no private mount namespace",
+                        name);
+}
+
 static json_t *add_user(const struct own_mount *m, const char *user)
 {
     char *file = user_file(m, user);
@@ -257,7 +267,7 @@ static json_t *add_user(const struct own_mount *m, const char *user)
     return json_pack("{ss}", "Mountpoint", m->point);
 }
 
-json_t *own_mounts_attach(const char *state, const char *name, const char *user, const json_t *how)
+json_t *own_mounts_attach(const char *state, const char *name, const char *user, pid_t caller, const json_t *how)
 {
     struct own_mount m;
     char path[PATH_MAX];
@@ -269,6 +279,7 @@ json_t *own_mounts_attach(const char *state, const char *name, const char *user,
     const int answer = mount_device(m.point) ? mount_ask(m.point, ASK_MS) : -ENOTCONN;
     const bool is_dead = answer == -ENOTCONN || answer == -ECONNABORTED;
     json_t *reply = is_dead ? make_mount(&m, name, how, id) : check_volume(&m, name, id);
+    if (!reply) reply = check_propagation(&m, name, caller);
     if (!reply) reply = add_user(&m, user);
     unlock_directory(&m);
     return reply;

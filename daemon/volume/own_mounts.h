@@ -15,6 +15,7 @@
 
 #include <jansson.h>
 #include <stdbool.h>
+#include <sys/types.h>
 
 #define OWN_MOUNTS_SWEEP_S 3
 
@@ -23,8 +24,8 @@ bool own_mounts_know(const char *state, const char *name);
 /* Returns the path of the mount as a JSON string, whether or not it exists. */
 json_t *own_mounts_path(const char *state, const char *name);
 /* Answers a Mount call. `how` is the member Exclusive of the driver's reply. It mounts unless a live mount exists,
- * which can take as long as a takeover. */
-json_t *own_mounts_attach(const char *state, const char *name, const char *user, const json_t *how);
+ * which can take as long as a takeover. It fails unless the process `caller` then sees the mount; 0 is not checked. */
+json_t *own_mounts_attach(const char *state, const char *name, const char *user, pid_t caller, const json_t *how);
 /* Answers an Unmount call, or with a NULL `user` the removal of the volume. The mount goes if no container is left. */
 void own_mounts_detach(const char *state, const char *name, const char *user);
 /* Removes the mounts whose containers have gone. Call it every OWN_MOUNTS_SWEEP_S. */

@@ -37,11 +37,18 @@ static enum MHD_Result respond(struct MHD_Connection *c, unsigned status, json_t
     return result;
 }
 
+static pid_t caller_of(struct MHD_Connection *c)
+{
+    const int fd = microhttpd.get_connection_info(c, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
+    struct ucred peer;
+    return getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &(socklen_t){sizeof peer}) ? 0 : peer.pid;
+}
+
 static enum MHD_Result answer(struct protocol *protocol, struct MHD_Connection *c, const char *call,
                               const struct buf *body)
 {
     json_t *request = body->n ? json_loadb((const char *)body->p, body->n, 0, NULL) : NULL;
-    json_t *reply = protocol_call(protocol, call, request);
+    json_t *reply = protocol_call(protocol, caller_of(c), call, request);
     json_decref(request);
     if (!reply) return respond(c, MHD_HTTP_NOT_FOUND, json_pack("{ss}", "Err", "unknown call"));
     return respond(c, json_object_get(reply, "Err") ? MHD_HTTP_INTERNAL_SERVER_ERROR : MHD_HTTP_OK, reply);

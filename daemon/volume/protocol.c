@@ -67,13 +67,13 @@ static const char *user_of(const json_t *request)
 }
 
 /* Turns the driver's reply about an exclusive volume into that for the engine. */
-static json_t *use_own_mount(const struct protocol *p, enum driver_verb verb, const json_t *request, const char *name,
-                             json_t *reply)
+static json_t *use_own_mount(const struct protocol *p, pid_t caller, enum driver_verb verb, const json_t *request,
+                             const char *name, json_t *reply)
 {
     const json_t *how = json_object_get(reply, "Exclusive");
     if (!how) return reply;
     if (verb == DRIVER_MOUNT) {
-        json_t *attached = own_mounts_attach(p->state, name, user_of(request), how);
+        json_t *attached = own_mounts_attach(p->state, name, user_of(request), caller, how);
         json_decref(reply);
         return attached;
     }
@@ -109,7 +109,7 @@ static json_t *get(struct protocol *p, const json_t *request, const char *name)
 }
 
 /* The engine follows the link NAME:USER, and so waits here for as long as the outage lasts. */
-static int finish_mount(void *protocol, const char *link, char *target, size_t size)
+static int finish_mount(void *protocol, pid_t caller, const char *link, char *target, size_t size)
 {
     struct protocol *p = protocol;
     char name[DRIVER_NAME_MAX + 1];
@@ -123,7 +123,7 @@ static int finish_mount(void *protocol, const char *link, char *target, size_t s
         json_decref(result.reply);
         poll(NULL, 0, RETRY_MS);
     }
-    json_t *reply = use_own_mount(p, DRIVER_MOUNT, request, name, result.reply);
+    json_t *reply = use_own_mount(p, caller, DRIVER_MOUNT, request, name, result.reply);
     const char *path = json_string_value(json_object_get(reply, "Mountpoint"));
     const int err = !path ? -EIO : (size_t)snprintf(target, size, "%s", path) < size ? 0 : -ENAMETOOLONG;
     if (!path) notice("a container cannot start: %s", json_string_value(json_object_get(reply, "Err")));
@@ -199,7 +199,7 @@ static json_t *ask_driver(struct protocol *p, enum driver_verb verb, const json_
     return ask(p, verb, request, name, verb == DRIVER_PATH ? brief_ms(p) : p->driver.timeout_ms).reply;
 }
 
-json_t *protocol_call(struct protocol *p, const char *call, const json_t *request)
+json_t *protocol_call(struct protocol *p, pid_t caller, const char *call, const json_t *request)
 {
     static const char *const named_calls[] = {[DRIVER_CREATE] = "/VolumeDriver.Create",
                                               [DRIVER_REMOVE] = "/VolumeDriver.Remove",
@@ -220,7 +220,7 @@ json_t *protocol_call(struct protocol *p, const char *call, const json_t *reques
             return driver_error("the request needs a Name of up to %d letters, digits and characters of '_.-' that "
                                 "starts with a letter or digit",
                                 DRIVER_NAME_MAX);
-        return use_own_mount(p, verb, request, name, ask_driver(p, verb, request, name));
+        return use_own_mount(p, caller, verb, request, name, ask_driver(p, verb, request, name));
     }
     return NULL;
 }

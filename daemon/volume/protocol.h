@@ -25,8 +25,8 @@ struct protocol {
 };
 
 /* Returns the reply, which has the member "Err" after a failure, or NULL if `call` is not part of the protocol.
- * `request` is NULL if the body was not JSON. */
-json_t *protocol_call(struct protocol *p, const char *call, const json_t *request);
+ * `request` is NULL if the body was not JSON. `caller` is the process that has sent it, or 0 if that is unknown. */
+json_t *protocol_call(struct protocol *p, pid_t caller, const char *call, const json_t *request);
 /* Call it before the first call and at the end. It unmounts the links, also those of a plugin that has crashed. */
 void protocol_remove_links(struct protocol *p);
 

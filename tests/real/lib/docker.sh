@@ -7,6 +7,26 @@ unset DOCKER_CONTEXT
 export DOCKER_HOST=unix:///run/engine.sock DOCKER_CONFIG=$WORK/docker-client
 P=$WORK/m2
 
+# The engine sees only a control group of this case, which it takes for the root.
+prepare_for_containers() {
+    local groups
+    needs busybox runc
+    groups=$(findmnt -fnro TARGET -t cgroup2) || skip "no control groups of version 2 are mounted"
+    shadow /etc /opt
+    mount --bind -o ro /proc/sys /proc/sys
+    mkdir "$WORK/groups"
+    mount --bind "$groups" "$WORK/groups"
+    group=$(mktemp -d "$WORK/groups/quorumfs-case-XXXXXX")
+    mount --bind "$group" /sys/fs/cgroup
+    # shellcheck disable=SC2317 # lib.sh calls it.
+    teardown() {
+        echo 1 >"$group/cgroup.kill"
+        until_ok 30 grep -q 'populated 0' "$group/cgroup.events"
+        umount /sys/fs/cgroup
+        find "$group" -depth -type d -exec rmdir {} +
+    }
+}
+
 start_plugin() {
     "$QFS" volume-plugin "$P/volumes" --state "$WORK/plugin-state" "$@" 2>>"$WORK/plugin.log" &
     plugin=$!
@@ -15,6 +35,8 @@ start_plugin() {
 
 # The engine answers only after it has restarted its containers, so the caller waits for it. containerd is started
 # separately, because dockerd allows its own only a few seconds. The logs are in $D/log, which a failed case prints.
+# Any arguments are a command that runs the engine.
+# shellcheck disable=SC2120
 launch_engine() {
     : >"$WORK/containerd.toml"
     containerd --config "$WORK/containerd.toml" --address /run/runtime.sock --root "$WORK/runtime" --state /run/runtime \
@@ -23,7 +45,7 @@ launch_engine() {
     until_ok 200 ctr --address /run/runtime.sock version
     echo "{\"deprecated-key-path\": \"$WORK/key.json\"}" >"$WORK/daemon.json"
     dockerd --help | grep -q -- --validate && echo '{}' >"$WORK/daemon.json" # Docker 23 has dropped the key.
-    dockerd --config-file "$WORK/daemon.json" --host "$DOCKER_HOST" --data-root "$WORK/docker" --exec-root /run/engine \
+    "$@" dockerd --config-file "$WORK/daemon.json" --host "$DOCKER_HOST" --data-root "$WORK/docker" --exec-root /run/engine \
         --pidfile /run/engine.pid --storage-driver vfs --bridge none --iptables=false --ip-forward=false \
         --ip-masq=false --containerd /run/runtime.sock >>"$D/log/docker" 2>&1 &
     engine=$!

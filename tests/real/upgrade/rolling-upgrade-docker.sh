@@ -11,24 +11,8 @@
 isolate --net --pid --fork --kill-child --mount-proc
 # shellcheck source=tests/real/lib/docker.sh
 . "$TOP/tests/real/lib/docker.sh"
-needs busybox runc
-groups=$(findmnt -fnro TARGET -t cgroup2) || skip "no control groups of version 2 are mounted"
-shadow /etc /opt
-mount --bind -o ro /proc/sys /proc/sys
+prepare_for_containers
 cd "$WORK"
-
-# The engine sees only a control group of this case, which it takes for the root.
-mkdir groups
-mount --bind "$groups" groups
-group=$(mktemp -d "$WORK/groups/quorumfs-case-XXXXXX")
-mount --bind "$group" /sys/fs/cgroup
-is_empty() { grep -q 'populated 0' "$group/cgroup.events"; }
-teardown() {
-    echo 1 >"$group/cgroup.kill"
-    until_ok 30 is_empty
-    umount /sys/fs/cgroup
-    find "$group" -depth -type d -exec rmdir {} +
-}
 
 NEW=$QFS QFS=$WORK/quorumfs
 ln -s "$("$TOP/tests/real/old/build.sh" 0.12.0)" "$QFS"

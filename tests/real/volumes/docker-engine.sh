@@ -57,6 +57,18 @@ q mount -o exclusive "$D:/volumes/db" rival
 refused "$(create --volume db:/data)" 'has its volume'
 umount rival
 
+say "an engine to which the plugin's mounts do not propagate"
+stop_engine_and_plugin
+start_plugin
+launch_engine unshare --mount
+until_ok 60 docker version
+refused "$(create --volume db:/data)" 'does not see new mounts'
+refute test -e plugin-state/.exclusive/db/mount
+stop_engine_and_plugin
+start_plugin
+launch_engine
+until_ok 60 docker version
+
 say "without a quorum"
 q volume create -C "$D" /volumes/elsewhere
 restart_plugin --timeout 2s
