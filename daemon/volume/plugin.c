@@ -12,6 +12,7 @@
 #include "admin/client/cluster.h"
 #include "admin/monitor/libmicrohttpd.h"
 #include "base/format.h"
+#include "daemon/volume/attempt.h"
 #include "daemon/volume/own_mounts.h"
 #include "util/file.h"
 
@@ -119,13 +120,15 @@ static bool inherits_socket(const char *path)
            strcmp(address.sun_path, path) == 0;
 }
 
-/* An earlier release has left the directory open. This has its own thread, because the cluster may be away. */
-static void *protect_directory(void *driver)
+/* An earlier release has left the directory open. This has its own thread, because the cluster may be away. The thread
+ * must not use the driver itself, or the child of a concurrent call would inherit locks that nobody releases. */
+static void *protect_directory(void *arg)
 {
-    enum driver_outcome outcome;
+    const struct driver *driver = arg;
     for (unsigned seconds = 1;; seconds = (unsigned)min_u64(2 * (uint64_t)seconds, RETRY_SECONDS_MAX)) {
-        json_decref(driver_call(driver, DRIVER_PROTECT, NULL, &outcome));
-        if (outcome != DRIVER_UNMOUNTED && outcome != DRIVER_SILENT) return NULL;
+        const struct attempt result = attempt_call(driver, DRIVER_PROTECT, NULL, driver->timeout_ms);
+        json_decref(result.reply);
+        if (result.outcome != DRIVER_UNMOUNTED && result.outcome != DRIVER_SILENT) return NULL;
         sleep(seconds);
     }
 }
