@@ -11,3 +11,12 @@ test('daemon-driver', executable('test_daemon_driver',
     ['test_daemon_driver.c', '../kv/fake.c', '../kv/fake_node.c', '../kv/world.c'],
     dependencies: [daemon_dep, cmocka], link_args: driver_wrapped),
   suite: 'unit')
+
+namespaces_wrapped = []
+foreach function : ['attempt_call', 'slow_links_mount', 'subprocess_run', 'mount_device', 'mount_abort', 'mount_ask',
+    'mounts_read', 'mounts_free']
+  namespaces_wrapped += '-Wl,--wrap=' + function
+endforeach
+test('daemon-namespaces', executable('test_daemon_namespaces', 'test_daemon_namespaces.c',
+    dependencies: [daemon_dep, cmocka], link_args: namespaces_wrapped),
+  suite: 'unit')
