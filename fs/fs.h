@@ -243,7 +243,7 @@ int fs_setflags(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, uint32_t 
  * (index and offset; -EINVAL if they reach beyond 4 GiB of the entry). */
 int fs_write(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, uint64_t off, bool append, struct slice data,
              struct fs_loc loc, struct fs_attr *out, uint64_t *at);
-/* The same for the blocks of a packed write. It needs LEVEL_0_9. */
+/* The same for the blocks of a packed write. */
 int fs_write_packed(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, uint64_t off, bool append,
                     const struct fs_pack *pack, struct fs_loc loc, struct fs_attr *out, uint64_t *at);
 /* fallocate(2): mode as there (0, KEEP_SIZE, PUNCH_HOLE|KEEP_SIZE, ZERO_RANGE); EOPNOTSUPP for others. */

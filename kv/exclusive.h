@@ -2,7 +2,7 @@
  *
  * It is an ordinary lock on the volume's root inode, which no program can take, because the kernel keeps the locks on
  * directories to itself. A mount with -o exclusive takes it, and so does a command that replaces or removes the volume
- * (admin/hold/hold.h). From LEVEL_0_13, the store refuses the changes of all other sessions in that volume. A mount
+ * (admin/hold/hold.h). The store refuses the changes of all other sessions in that volume. A mount
  * never delegates the lock, and releases it only once its writers have ended (mount/exclusive.h). The mount ends when
  * it loses its locks, and so never sends their changes in another session.
  *

@@ -8,7 +8,7 @@
  * attributes are read, for which the kernel requires CAP_SYS_ADMIN. Earlier releases fail with ENODATA. */
 #define MOUNT_HOLD_XATTR    "trusted.quorumfs.hold" /* EAGAIN: another has the volume; EBUSY: try again */
 #define MOUNT_RELEASE_XATTR "trusted.quorumfs.release"
-#define MOUNT_USE_XATTR     "trusted.quorumfs.use" /* a struct kv_volume_use; EOPNOTSUPP below LEVEL_0_13 */
+#define MOUNT_USE_XATTR     "trusted.quorumfs.use" /* a struct kv_volume_use */
 
 struct buf;
 struct kv_op;

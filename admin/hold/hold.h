@@ -2,7 +2,7 @@
  *
  * The functions block, and run the loop meanwhile. The holds stay alive while anybody runs that loop. A command that
  * does not run it for 10 s loses them if somebody else wants one. Every later change of its client then fails with
- * QE_SESSION. Below LEVEL_0_13, no command can hold a volume, so taking one only fails if a mount has it. */
+ * QE_SESSION. */
 #ifndef QFS_HOLD_H
 #define QFS_HOLD_H
 

@@ -25,7 +25,7 @@ uint64_t fs_run_stored_bytes(const struct fs *fs, uint64_t ino, const struct fs_
 bool fs_has_packed_data(const struct fs *fs);
 /* Returns whether accounts are charged for more than the file's data (fs/data/packing.h). */
 bool fs_has_excess(const struct fs *fs, uint64_t ino);
-/* As fs_rewrite(), but snapshots may have the range, and then retain its old copy. It needs LEVEL_0_10. */
+/* As fs_rewrite(), but snapshots may have the range, and then retain its old copy. */
 int fs_repack(struct fs *fs, uint64_t ino, const struct fs_piece *copy, uint64_t fingerprint);
 
 #endif

@@ -29,8 +29,8 @@ enum lock_action {
 /* The flags of KV_LOCK. */
 enum {
     LOCK_DELEGATE = 1,
-    LOCK_ONE_MOUNT = 2,      /* from LEVEL_0_7: fail if only other mounts hold locks on the range */
-    LOCK_DELEGATE_READS = 4, /* from LEVEL_0_10: failing LOCK_DELEGATE, the further records are a scope to delegate */
+    LOCK_ONE_MOUNT = 2,      /* fail if only other mounts hold locks on the range */
+    LOCK_DELEGATE_READS = 4, /* failing LOCK_DELEGATE, the further records are a scope to delegate */
     LOCK_DELEGATE_ANY = LOCK_DELEGATE | LOCK_DELEGATE_READS,
 };
 

@@ -4,7 +4,7 @@
 
 #include "kv/kv.h"
 
-/* From LEVEL_0_10, a STANDBY_NOTE with one of these flags has no DATA, and changes the standby's setting. */
+/* A STANDBY_NOTE with one of these flags has no DATA, and changes the standby's setting. */
 enum { KV_STANDBY_COMPRESSION_OFF = 2, KV_STANDBY_COMPRESSION_ON = 4 };
 
 /* Returns the setting as the leader last announced it. It is at least as recent as the last query's start. */

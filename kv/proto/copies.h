@@ -1,6 +1,6 @@
 /* copies.h - how many members keep each byte, and where the data is now. Included by kv.h.
  *
- * A client passes the operations below to kv_call(). All of them need LEVEL_0_4. To remove a member, it starts a drain,
+ * A client passes the operations below to kv_call(). To remove a member, it starts a drain,
  * polls the status until the member's `held_bytes` is 0, and sends KV_ADMIN_REMOVE. The leader refuses that with -EBUSY
  * while the member has a last copy; KV_ADMIN_REMOVE_FORCED skips the check. */
 #ifndef QFS_KV_PROTO_COPIES_H
@@ -61,13 +61,13 @@ static inline struct kv_op kv_op_copies_set(const struct kv_copies *settings, ui
                           .off = settings->out_after_s};
 }
 
-/* It needs LEVEL_0_11, and fails like the operation above. While parity stays on, it keeps `volume_parities`. */
+/* It fails like the operation above. While parity stays on, it keeps `volume_parities`. */
 static inline struct kv_op kv_op_parity_set(struct kv_parity parity)
 {
     return (struct kv_op){.code = KV_PARITY_SET, .flags = parity.on, .mode = parity.columns, .off = parity.after_s};
 }
 
-/* The same with `volume_parities`. It needs LEVEL_0_13. */
+/* The same with `volume_parities`. */
 static inline struct kv_op kv_op_parity_scope(struct kv_parity parity)
 {
     struct kv_op op = kv_op_parity_set(parity);

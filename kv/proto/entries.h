@@ -1,5 +1,5 @@
 /* entries.h - the protocol of entries, which are the keys of one volume with the indexes, flags and locks of Consul's
- * API. From LEVEL_0_8. fs/keys/entry_name.h has the rules for keys, and entry_sessions.h the sessions that hold locks.
+ * API. fs/keys/entry_name.h has the rules for keys, and entry_sessions.h the sessions that hold locks.
  *
  * A request is a list of steps that run at one moment. ENTRY_READ runs those that only read, and ENTRY_CHANGE runs any.
  * Each step sees what the earlier ones did. If a step fails, the later ones still run, but nothing changes.
@@ -13,7 +13,6 @@
  *   -ENOSPC      The cluster's disks or memory are full.
  *   -EDQUOT      The volume, or its owner, has reached a quota.
  *   -EINVAL      The request is malformed.
- *   -EOPNOTSUPP  The cluster is below LEVEL_0_8.
  *   QE_STANDBY   The cluster is a standby, or has been demoted.
  *   QE_GONE      The change has happened, but the values that it has read are no longer kept.
  *
@@ -82,7 +81,6 @@ struct kv_entry_step {
     uint64_t flags, index;
     struct kv_uuid session;
     uint16_t keys_max; /* It lowers KV_ENTRY_DELETE_MAX, unless it is 0. */
-    /* From LEVEL_0_9: */
     bool or_empty;     /* A GET of an absent key succeeds, and returns only the key. */
     uint64_t equal_at; /* A modify index at which the client has seen `value` in the key, or 0. */
 };
@@ -94,7 +92,7 @@ static inline bool kv_entry_step_is_compared(const struct kv_entry_step *step)
     return kv_verb_stores(step->verb) && step->value.n > FS_INLINE_MAX && step->value.n <= KV_ENTRY_COMPARED_MAX;
 }
 
-/* The FLAGS of both operations. All but the first need LEVEL_0_9. */
+/* The FLAGS of both operations. */
 enum {
     /* The only step is a GET_TREE, LIST or DELETE_TREE, which may end with KV_ENTRIES_MORE instead of failing as too
      * large. */

@@ -1,4 +1,4 @@
-/* entry_sessions.h - the protocol of the sessions that lock entries. From LEVEL_0_8.
+/* entry_sessions.h - the protocol of the sessions that lock entries.
  *
  * They belong to a volume and not to a client, so they outlive the client that has created them. NAME and the errors
  * are as in entries.h. All times are cluster time, which stands still while there is no leader.
@@ -89,7 +89,7 @@ bool kv_entry_session_next(struct reader *in, struct kv_entry_session *out);
  * is empty at first. The reply has the next cursor as a text16, which is empty at the end, and then the locks. A node
  * of 0.8.0 replies with -EINVAL. */
 #define KV_SESSIONS_LOCKS 0x80U
-/* From LEVEL_0_9, an ENTRY_SESSION_CHANGE with this MODE and without a NAME suspends locking in the tree whose path is
+/* An ENTRY_SESSION_CHANGE with this MODE and without a NAME suspends locking in the tree whose path is
  * its DATA. No key there gets a new holder until the client's own session ends. The reply's DATA is the u64 nanoseconds
  * that the present and former holders may need to stop. */
 #define KV_SESSIONS_SUSPEND 0x81U

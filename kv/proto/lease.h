@@ -10,7 +10,7 @@
 /* Each level includes the ones below it. */
 enum kv_lease {
     KV_LEASE_NONE,
-    KV_LEASE_NAME,      /* The directory is not renamed or removed. From LEVEL_0_11, it keeps its permissions too. */
+    KV_LEASE_NAME,      /* The directory is not renamed or removed, and keeps its permissions. */
     KV_LEASE_ATTR,      /* The directory does not change, but the holder lacks some or all of its entries. */
     KV_LEASE_SHARED,    /* No other client changes the inode. */
     KV_LEASE_EXCLUSIVE, /* No other client reads it either. */
@@ -139,7 +139,7 @@ void kv_replica_query(struct kv_replica *replica, const struct kv_op *op, struct
 void kv_replica_change(struct kv_replica *replica, const struct kv_op *op, uint64_t ino, int64_t time,
                        struct kv_reply *reply);
 
-/* From LEVEL_0_10, this flag of CREATE asks for an exclusive lease on the file, if the operation creates it. */
+/* This flag of CREATE asks for an exclusive lease on the file, if the operation creates it. */
 #define KV_LEASE_NEW_FILE 8u
 
 #endif

@@ -9,7 +9,7 @@
 
 /* SNAPSHOT_SCAN and SNAPSHOT_READ take this bit plus a snapshot's id in place of a session. */
 #define KV_SNAPSHOT_NAMED (UINT64_C(1) << 63)
-/* From LEVEL_0_4, this further bit makes a scan follow renamed directories if the snapshot lacks its path. */
+/* This further bit makes a scan follow renamed directories if the snapshot lacks its path. */
 #define KV_SCAN_FOLLOW   (UINT64_C(1) << 61)
 #define KV_SNAPSHOT_PAGE 512u /* snapshots in one reply to SNAPSHOT_LIST */
 
@@ -21,7 +21,7 @@ enum kv_snapshot_kind {
     KV_SNAPSHOT_EVERY,
     KV_SNAPSHOT_KINDS,
     KV_SNAPSHOT_COPY = KV_SNAPSHOT_KINDS, /* published by a standby; no schedule counts it */
-    KV_SNAPSHOT_HIDDEN,                   /* from LEVEL_0_7: only a transfer needs it, and no list shows it */
+    KV_SNAPSHOT_HIDDEN,                   /* only a transfer needs it, and no list shows it */
 };
 /* A hidden snapshot has this name, followed by its id. */
 #define KV_HIDDEN_PREFIX ".standby-"

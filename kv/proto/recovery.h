@@ -1,4 +1,4 @@
-/* recovery.h - the protocol for losing members and taking them back. Included by kv.h. It needs LEVEL_0_4. */
+/* recovery.h - the protocol for losing members and taking them back. Included by kv.h. */
 #ifndef QFS_KV_PROTO_RECOVERY_H
 #define QFS_KV_PROTO_RECOVERY_H
 

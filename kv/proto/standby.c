@@ -147,7 +147,7 @@ static void code_standby(struct codec c, struct kv_standby *standby)
 void kv_standby_encode(const struct kv_standby *standby, struct buf *out) { ENCODE(code_standby, standby, out); }
 bool kv_standby_next(struct reader *in, struct kv_standby *out) { return DECODE_NEXT(code_standby, out, in); }
 
-/* ---- from LEVEL_0_7 ---- */
+/* ---- the extensions ---- */
 
 /* The service polls its source, so the extension of any cluster but a standby is empty. */
 static void code_extension(struct codec c, struct kv_site_state *state)

@@ -1,4 +1,4 @@
-/* standby.h - the protocol by which a standby cluster copies the snapshots of its source. From LEVEL_0_6.
+/* standby.h - the protocol by which a standby cluster copies the snapshots of its source.
  *
  * The clusters never talk to each other. A client of both (admin/standby/transfer/standby.h) reads a delta from the
  * source, imports it into the standby's current tree, and publishes that tree as a snapshot, which is called a copy. */
@@ -24,14 +24,14 @@
 
 /* ---- deltas ---- */
 
-/* The MODE of DELTA. Its reply's DATA has the next position, followed by what the mode names. From LEVEL_0_7,
- * fs_delta.others may follow the positions in the request. */
+/* The MODE of DELTA. Its reply's DATA has the next position, followed by what the mode names. In the request,
+ * fs_delta.others may follow the positions. */
 enum kv_delta_mode {
     KV_DELTA_CHANGES,
     KV_DELTA_SIZE,         /* nothing; only the reply's OFF is wanted */
     KV_DELTA_LISTING,      /* see FS_DELTA_LISTING */
     KV_DELTA_LISTING_HASH, /* one hash of those records and their data */
-    KV_DELTA_WITH_OPTIONS, /* as KV_DELTA_CHANGES, if both sites have LEVEL_0_13; see struct fs_delta */
+    KV_DELTA_WITH_OPTIONS, /* as KV_DELTA_CHANGES, with the volumes' options; see struct fs_delta */
 };
 
 /* The reply to DELTA_READ covers each range with segments. Blocks stay packed if that is shorter, or with this flag. */
@@ -114,7 +114,7 @@ struct kv_site_state {
     bool repair;                       /* The next transfer is to compare everything. */
     uint8_t pusher[IDENTITY_ID_BYTES]; /* the machine that may import without the role admin, or zero */
     struct kv_standby_progress progress;
-    /* From LEVEL_0_7: */
+    /* The extension: */
     uint8_t pairing[IDENTITY_ID_BYTES];  /* the machine that runs the transfers, or zero */
     uint64_t dialer;                     /* its node, if that belongs to this cluster */
     uint32_t start;                      /* Unless it is 0, the transfer starts from this snapshot and not the base. */
@@ -129,19 +129,18 @@ struct kv_site_state {
 struct kv_standby {
     uint8_t machine[IDENTITY_ID_BYTES];
     struct kv_standby_progress progress;
-    /* From LEVEL_0_7: */
+    /* The extension: */
     uint64_t dialer;     /* the node that pushes to it, or 0 */
     int64_t seen_at;     /* the last report of a working transfer, or 0 */
     int64_t promoted_at; /* 0 unless it has reported its promotion */
     /* No reply has these: */
     uint8_t key[KV_SITE_KEY_BYTES];
     int64_t remembered; /* the time of the newest snapshot that it has copied from here */
-    bool damaged;       /* From LEVEL_0_8: it cannot read some of its data. */
-    bool takes_blocks;  /* From LEVEL_0_9: packed data stays packed there. */
+    bool damaged;       /* It cannot read some of its data. */
+    bool takes_blocks;  /* Packed data stays packed there. */
 };
 
-/* A u8 with these flags follows the progress in a report, and ends the row of a standby. LEVEL_0_8 has only the first.
- */
+/* A u8 with these flags follows the progress in a report, and ends the row of a standby. */
 enum { KV_REPORT_DAMAGED = 1, KV_REPORT_TAKES_BLOCKS = 2, KV_REPORT_DAMAGE_UNKNOWN = 4 };
 
 /* The reply to STANDBY_STATUS. With FLAGS 1, a struct kv_standby follows for each standby. */
@@ -165,7 +164,7 @@ enum kv_standby_step {
     KV_STEP_REWIND,  /* returns part of the tree to the base; the phase is idle after the last part */
     KV_STEP_PUBLISH, /* LEN is the next_ino of the snapshot, and FLAGS may be KV_STANDBY_FINAL */
     KV_STEP_KEEP,    /* saves the tree of an idle standby in a manual snapshot, unless the newest snapshot is one */
-    /* From LEVEL_0_7: a COPY from any state that starts at another snapshot than the base. Two more references follow:
+    /* A COPY from any state that starts at another snapshot than the base. Two more references follow:
      * that snapshot, and its equal on the source. The step is repeated until the phase is KV_STANDBY_COPYING. */
     KV_STEP_COPY_FROM,
 };
@@ -205,8 +204,7 @@ static inline bool kv_standby_has_failed(const struct kv_standby_progress *progr
 /* Returns the progress of a standby as its status and its reports show it. */
 struct kv_standby_progress kv_site_progress(const struct kv_site_state *state);
 
-/* The decoders set in->bad if the input is malformed. An extension holds the fields of LEVEL_0_7, and follows the
- * others. */
+/* The decoders set in->bad if the input is malformed. An extension follows the other fields. */
 void kv_snapshot_ref_encode(struct kv_snapshot_ref ref, struct buf *out);
 struct kv_snapshot_ref kv_snapshot_ref_decode(struct reader *in);
 void kv_standby_progress_encode(const struct kv_standby_progress *progress, struct buf *out);

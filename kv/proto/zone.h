@@ -14,7 +14,7 @@ static inline bool kv_zone_is_storable(struct slice name)
     return name.n <= KV_ZONE_MAX;
 }
 
-/* An empty name makes the member's machine its zone again. The operation borrows the name, and needs LEVEL_0_12. It
+/* An empty name makes the member's machine its zone again. The operation borrows the name. It
  * fails with -ENOENT if there is no such member. */
 static inline struct kv_op kv_op_member_zone(uint64_t member, const char *name)
 {

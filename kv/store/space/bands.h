@@ -62,7 +62,7 @@ struct kv_op kv_op_band_assign(uint64_t first, uint64_t last, const struct band_
  * The caller may set `len` to the last index of a *model* band, whose columns a new code then takes. */
 struct kv_op kv_op_band_code(uint64_t first, uint64_t last, const struct band_members *holders, unsigned k,
                              uint64_t seen);
-/* The same with a mixed code, which needs LEVEL_0_13. Neither operation has an effect while the keepers have a code of
+/* The same with a mixed code. Neither operation has an effect while the keepers have a code of
  * the other scope, because the holders would not notice that change. */
 struct kv_op kv_op_band_mix(uint64_t first, uint64_t last, const struct band_members *holders, unsigned k,
                             uint64_t seen);
