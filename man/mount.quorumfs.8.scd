@@ -256,12 +256,28 @@ network stop. It sends SIGUSR2 after 275 seconds. Stopping that unit unmounts th
 As a helper of *mount*(8), the exit code is 0 on success and 32 on any failure. *quorumfs mount*
 uses the codes of *quorumfs*(1).
 
-# EXAMPLE
+# FSTAB
 
-An entry in /etc/fstab:
+This entry in /etc/fstab mounts at boot, without waiting for the cluster:
 
 ```
 a:7100,b:7100,c:7100 /mnt/quorumfs quorumfs _netdev,nowait,quickstat,identity=/etc/quorumfs/mount.pem 0 0
+```
+
+# EXAMPLES
+
+; scripts/update-manual writes this section from cli/examples.c, for: mount
+
+Mount a cluster in write-back mode:
+
+```
+quorumfs mount -o writeback host1:7100,host2:7100,host3:7100 /mnt/shared
+```
+
+Let a running mount use the program that has just been installed:
+
+```
+quorumfs mount --upgrade /mnt/shared
 ```
 
 # SEE ALSO

@@ -144,6 +144,64 @@ The codes 0 to 3 are those of *quorumfs*(1). After code 3, a change may or may n
 *6*
 	The revision to watch from is no longer retained.
 
+# EXAMPLES
+
+; scripts/update-manual writes this section from cli/examples.c, for: kv
+
+Set a key:
+
+```
+quorumfs kv put config/mode active
+```
+
+Add text to the end of a value:
+
+```
+quorumfs kv append log/today started
+```
+
+Change a value only if it is still "active":
+
+```
+quorumfs kv cas config/mode active standby
+```
+
+Delete a key:
+
+```
+quorumfs kv delete config/mode
+```
+
+Print a value:
+
+```
+quorumfs kv get config/mode
+```
+
+List the keys that have a prefix:
+
+```
+quorumfs kv list config/
+```
+
+Run the transaction in a file:
+
+```
+quorumfs kv txn script.txt
+```
+
+Print each change below a prefix:
+
+```
+quorumfs kv watch config/
+```
+
+Serve the keys of a volume with Consul's HTTP API:
+
+```
+quorumfs kv serve /services
+```
+
 # SEE ALSO
 
 *quorumfs*(1)

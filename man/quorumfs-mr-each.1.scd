@@ -100,6 +100,16 @@ and exits with 1 if results had to stay. *--dry-run* lists them; its plan event 
 The first update of an output that was written without *--update* runs all files. *--delete* keeps the old results that it
 cannot trace to a deleted input, and warns until you move them away.
 
+# EXAMPLES
+
+; scripts/update-manual writes this section from cli/examples.c, for: mr each
+
+Convert every picture in raw to a PNG file in web:
+
+```
+quorumfs mr each --input raw --output web -- convert {} {out.}.png
+```
+
 # SEE ALSO
 
 *quorumfs-mr*(1), *quorumfs-mr-tables*(1), and MAPREDUCE.md in the manual

@@ -498,6 +498,46 @@ The exit code is 0 on success, 1 if the job failed, and 2 for an invalid command
 *--update* may have published a part of its results. After Ctrl-C, a job dies of SIGINT, which a shell
 reports as 130.
 
+# EXAMPLES
+
+; scripts/update-manual writes this section from cli/examples.c, for: mr run, mr status, mr cancel, mr worker, mr coordinator, mr task
+
+Count the words of all files in a directory:
+
+```
+quorumfs mr run --app wc --input books --output counts
+```
+
+Show the progress of a job:
+
+```
+quorumfs mr status counts
+```
+
+Cancel the job that writes to counts:
+
+```
+quorumfs mr cancel counts
+```
+
+Let this machine work on a running job, with four tasks at a time:
+
+```
+quorumfs mr worker counts --slots 4
+```
+
+Coordinate a job whose workers you start yourself:
+
+```
+quorumfs mr coordinator --listen :7200 --app wc --input in --output out
+```
+
+Run one task alone, to debug it:
+
+```
+quorumfs mr task --only map:0 --app wc --input books
+```
+
 # SEE ALSO
 
 *quorumfs*(1), *quorumfs-mr-tables*(1), *quorumfs-mr-each*(1), and MAPREDUCE.md in the manual

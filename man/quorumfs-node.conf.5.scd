@@ -62,8 +62,8 @@ comment needs a space before its #.
 
 *NOTIFY*
 	A shell command, in quotes, that quorumfs-notify.timer runs as root when the cluster's health changes. It is
-	expanded only then, whichever quotes it has. See *notify* in *quorumfs*(1). A change needs no restart.
+	expanded only then, whichever quotes it has. See *quorumfs-status*(1). A change needs no restart.
 
 # SEE ALSO
 
-*quorumfs*(1), *mount.quorumfs*(8)
+*quorumfs*(1), *quorumfs-node*(1), *mount.quorumfs*(8)

@@ -8,7 +8,7 @@
 
 #include <stdint.h>
 
-/* A virtual attribute of the mount's root directory. Its value is JSON, which quorumfs(1) describes. */
+/* A virtual attribute of the mount's root directory. Its value is JSON, which quorumfs-json(7) describes. */
 #define MOUNT_ACTIVITY_XATTR "system.quorumfs.activity"
 /* For the order of "busiest first", this many bytes weigh as much as one operation. */
 #define MOUNT_ACTIVITY_OPERATION_BYTES 65536u

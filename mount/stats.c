@@ -1,4 +1,4 @@
-/* stats.c - see stats.h. quorumfs(1) describes the JSON fields. */
+/* stats.c - see stats.h. quorumfs-json(7) describes the JSON fields. */
 #include "mount/activity.h"
 #include "mount/state.h"
 #include "util/json.h"

@@ -1,7 +1,7 @@
 # Example Prometheus alert rules for quorumfs. They assume that one job, named quorumfs, scrapes all nodes of a cluster.
 #
 # The nodes decide what is a problem, exactly as `quorumfs status` does. These rules only choose names, delays and
-# severities. TROUBLESHOOTING.md explains each code.
+# severities. PROBLEMS.md explains each code.
 groups:
   - name: quorumfs
     rules:

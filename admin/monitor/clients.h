@@ -1,4 +1,4 @@
-/* clients.h - adds up what the nodes have counted for each mount and client. quorumfs(1) describes the fields. */
+/* clients.h - adds up what the nodes have counted for each mount and client. quorumfs-json(7) describes the fields. */
 #ifndef QFS_MONITOR_CLIENTS_H
 #define QFS_MONITOR_CLIENTS_H
 

@@ -13,7 +13,7 @@ void placement_print_rules(FILE *to, const struct kv_copies *settings);
 /* Prints the setting for parity, its progress, the space that it saves, and any other code that data still has. */
 void placement_print_parity(FILE *to, const struct cluster_facts *f, const struct kv_copies_status *status);
 json_t *placement_parity_json(const struct kv_copies_status *status);
-/* Returns a new object, whose fields quorumfs(1) lists. */
+/* Returns a new object, whose fields quorumfs-json(7) lists. */
 json_t *placement_json(const struct status *leader);
 /* Appends a problem for each missing copy and each move that cannot proceed. */
 void placement_problems(struct problems *list, const struct cluster_facts *f, const struct kv_copies_status *status);

@@ -1,5 +1,5 @@
 /* verify.h - checks through system calls that several paths to one directory behave like a single copy of it.
- * quorumfs(1) describes the command, and the files work_*.c the workloads. */
+ * quorumfs-verify(1) describes the command, and the files work_*.c the workloads. */
 #ifndef QFS_VERIFY_H
 #define QFS_VERIFY_H
 

@@ -67,18 +67,46 @@ def check_documented_options_exist(command, text):
     require(defined, re.findall(r"--[a-z][a-z0-9-]*", known), f"the help of '{command}', unlike its man page,")
 
 
+def sections_of(text):
+    return dict(re.findall(r"^##? ([^\n]+)\n(.*?)(?=^#|\Z)", text, re.M | re.S))
+
+
+def check_examples(command, name):
+    """The command's page has an example, and every example uses only options that the command has."""
+    examples = re.findall(rf"^quorumfs {command}(?: .*)?$", sections_of(page(name)).get("EXAMPLES", ""), re.M)
+    if not examples:
+        problems.append(f"{name} has no example of '{command}'")
+    known = re.findall(r"--[a-z][a-z0-9-]*", output(PROGRAM, command, "--help"))
+    for example in examples if command != "mr" else []:
+        require(re.findall(r"--[a-z][a-z0-9-]*", example), known, f"the help of '{command}', unlike its example,")
+
+
 def check_commands():
-    main = page("quorumfs.1")
-    sections = dict(re.findall(r"^##? ([^\n]+)\n(.*?)(?=^#|\Z)", main, re.M | re.S))
+    """The index in quorumfs(1) leads to each command's page, which has a section for it or belongs to it alone."""
+    main = sections_of(page("quorumfs.1"))
+    entries = re.findall(r"^(\*.*)\n\t.*?See \*(\S+)\*\((\d)\)", main["COMMANDS"], re.M)
+    index = {command: f"{name}.{section}" for words, name, section in entries for command in bold_words(words)}
     commands = re.findall(r"^  ([a-z][a-z-]*) ", output(PROGRAM, "--help"), re.M)
-    require(commands, sections, "quorumfs(1)")
+    require(commands, index, "the index in quorumfs(1)")
     require(commands, complete(""), "the completion")
+    groups = {name for command, name in index.items() if command not in OWN_PAGES}
+    elsewhere = bold_words("".join(map(page, ["quorumfs.1", *groups])))
     count = 0
-    for command in commands:
-        text = "".join(map(page, OWN_PAGES[command])) if command in OWN_PAGES else sections.get(command, "")
-        count += check_command([command], bold_words(sections["COMMON OPTIONS"] + text), bold_words(main))
+    for command in filter(index.get, commands):
+        name = index[command]
+        text = "".join(map(page, OWN_PAGES[command])) if command in OWN_PAGES else sections_of(page(name)).get(command)
+        assert text, f"{name} has no section on '{command}'"
+        count += check_command([command], bold_words(main["COMMON OPTIONS"] + text), elsewhere)
         check_documented_options_exist(command, text)
+        check_examples(command, name)
     assert len(commands) > 10 and count > 90, "the help texts were not parsed"
+    built = (TOP / "man/meson.build").read_text().split("'")
+    require((path.stem for path in TOP.glob("man/*.scd")), built, "man/meson.build")
+
+
+def check_generated_pages():
+    result = subprocess.run([TOP / "scripts/update-manual", "--check"], stderr=subprocess.PIPE, text=True, check=False)
+    problems.extend(result.stderr.splitlines())
 
 
 def check_headings():
@@ -155,12 +183,12 @@ def check_index():
 
 
 def check_cited_pages():
-    pages = {path.name: path for path in TOP.glob("docs/*.md")}
+    pages = {str(path.relative_to(TOP / "docs")): path for path in TOP.glob("docs/**/*.md")}
     require(CITED, pages, "docs/, to which released messages refer,")
     for name in CITED.keys() & pages.keys():
         require(CITED[name], anchors(pages[name]), f"{name}, to which released messages refer,")
     for path in sorted(TOP.glob("man/*.scd")):
-        require(re.findall(r"[A-Z-]+\.md", path.read_text()), pages, f"docs/, to which {path.name} refers,")
+        require(re.findall(r"[\w/-]+\.md", path.read_text()), pages, f"docs/, to which {path.name} refers,")
 
 
 def check_releases():
@@ -179,6 +207,7 @@ def check_releases():
 
 
 check_commands()
+check_generated_pages()
 check_cited_pages()
 check_releases()
 check_links()

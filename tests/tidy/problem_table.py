@@ -20,13 +20,13 @@ def selects(selector, labels):
 
 def faults():
     rows = re.findall(r'^PROBLEM\((\w+),\s*"([a-z-]+)",\s*(\w+),', read("admin/monitor/problems.def"), re.M)
-    entries = re.findall(r"^\| `([a-z-]+)` \| (warning|degraded|unavailable) \|", read("docs/TROUBLESHOOTING.md"), re.M)
+    entries = re.findall(r"^\| `([a-z-]+)` \| (warning|degraded|unavailable) \|", read("docs/PROBLEMS.md"), re.M)
     selectors = re.findall(r"quorumfs_problem\{([^}]*)\}", read("packaging/alerts.yml"))
     tested = re.findall(r"advises\((?:\w+, )?PROBLEM_(\w+)", read("tests/sim/**/*.c"))
     tested += re.findall(r"advises ([a-z-]+)", read("tests/real/*/*.sh"))
     for name, code, severity in rows:
         if (code, severity.lower()) not in entries:
-            yield f"{code} needs a row with its severity in docs/TROUBLESHOOTING.md"
+            yield f"{code} is missing from docs/PROBLEMS.md; run scripts/update-manual"
         if sum(selects(s, {"code": code, "severity": severity.lower()}) for s in selectors) != 1:
             yield f"{code} must match exactly one rule in packaging/alerts.yml"
         if name not in tested and code not in tested:

@@ -1,0 +1,173 @@
+quorumfs-json(7)
+
+# NAME
+
+quorumfs-json - the fields that quorumfs prints with --json
+
+# DESCRIPTION
+
+With *--json*, a command prints one JSON object. The exception is *snapshot diff*, which prints one object on each line.
+In the output of *du*, *locks* and *mr*, a name that is not UTF-8 is in a field with the suffix *\_base64*.
+
+This page describes the larger objects. The page of each other command describes its fields.
+
+# OBJECTS
+
+## status
+
+In JSON, *slow* lists slow links and disks that do not change the verdict. Each member has *links*, with the
+*peer*, *state*, *bytes\_per\_second* and *backlog\_seconds* of each.
+
+Each member has the values of its scrub metrics in *scrub\_\** fields, and also *missing\_bytes*,
+*refill\_seconds*, *behind\_seconds* and *file\_data*. The last is *complete*, *checking*, *refilling*,
+or *incomplete* if no member has the rest.
+
+## copies
+
+With *--dry-run --json*, *copies*, *parity* and *member* print the objects *before* and *after*, each with
+*size\_bytes*, *available\_bytes*, *copies*, *voters*, *survives*, *data\_columns*, *parity\_columns*,
+*stored\_bytes* (on all disks), *limit\_bytes* (the most old data that fits) and *unbacked\_bytes* (reserved by *fallocate*(2), but without space).
+
+Otherwise the JSON object has the following fields. *status --json* has it in the field *copies*.
+
+*setting*, *copies*, *min*, *repair\_after\_seconds*
+	The settings; *copies* is the number that is now in effect
+
+*survives*, *size\_bytes*, *available\_bytes*
+	How many more members can lose their disks, the capacity for file data, and the part that is free without any
+	wait
+
+*bytes\_by\_copies*, *volume\_columns\_by\_copies*
+	File data with 0, 1, 2 and so on reachable copies, and the part of it that *parity on --volumes* has coded.
+	Columns count as the copies that survive as many losses.
+
+*short\_bytes*, *moving\_bytes*, *move\_bytes\_per\_second*, *obstacle*
+	Data that lacks a copy or column, data that has yet to be copied, the recent speed, and why that cannot finish, or null
+
+*members*
+	For each: *id*, *witness*, *reachable*, *state* (*in*, *out* or *draining*), *held\_bytes*
+	(including new data that has not been placed), *last\_copy\_bytes*, and in *obstacle* why its data
+	cannot move
+
+## parity
+
+The JSON object, which *copies* includes as *parity*, has *enabled*, *scope*, *after\_seconds*, *columns* (null for
+*auto*), *data\_columns*, *parity\_columns*, *volume\_bytes* (of volumes with *--parity*),
+*coded\_bytes*, *pending\_bytes*, *saved\_bytes* and *obstacle*.
+
+## compression
+
+The JSON object has the fields *enabled*, *bytes* and *stored\_bytes*.
+
+The object of *compression rewrite* has *enabled*, *examined\_bytes*, *rewritten\_bytes*, *stored\_before\_bytes* and
+*stored\_after\_bytes*. *needed\_bytes* is the extra space that the rewrite takes, and *available\_bytes* is what it
+may take. *shared\_bytes*, *changed\_bytes* and *unreadable\_bytes* were skipped. If it stops, *obstacle* is space,
+snapshots, memory, backup, member or standby.
+
+## du
+
+The JSON object has these fields.
+
+path, bytes, inodes
+	The totals. Each entry of *directories* has the same fields and *depth*. Each of *users* has *user* and *uid*.
+
+quotas
+	Each of those quotas, however little is used, with *kind*, *name*, *id*, *limit\_bytes*, *limit\_inodes* and
+	*limit\_retained\_bytes*. The tree accounts for *bytes*, *inodes*, *excess\_bytes*, *xattr\_bytes* and
+	*further\_names*. The rest is in *elsewhere\_bytes*, *elsewhere\_inodes*, *deleted\_bytes*, *deleted\_inodes* and
+	*retained\_bytes*.
+
+deleted\_open\_bytes, deleted\_open, freeing\_bytes, used\_bytes
+	Only for the root: deleted files that are still open, their *bytes* and *inodes* for each *mount*, deleted files
+	that are being freed, and the sum that df(1) shows as used.
+
+snapshot\_bytes, backup\_bytes, retained
+	Only for the root: data that only snapshots or running backups keep, and the *bytes* that snapshots keep for each
+	volume, user and group.
+
+## top
+
+With *--json*, the command prints these fields once:
+
+interval\_ms
+	The time that the rates cover.
+
+clients
+	Each has *kind* (mount or client), *name*, *host*, *mountpoint*, *version*, *identity* and *connections*. The
+	totals are *operations*, *read\_bytes*, *write\_bytes*, *recalls*, *waits* and *wait\_us*, and *per\_second* has
+	their rates.
+
+uncounted\_nodes, omitted\_clients
+	The nodes that have not replied, and the largest number of clients that one node has left out.
+
+processes, files, all\_users
+	With a _MOUNTPOINT_: a process has *pid*, *uid* and *command*, and a file has *inode* and *path*, which can be
+	null. Both have *per\_second*.
+
+## stats
+
+The fields count from the start of the mount process:
+
+writeback, uptime\_ms, waiting\_requests, restarts, upgrades
+	The mode, the age of the process, unanswered requests, and how often the process was replaced.
+
+inotify, inotify\_events, inotify\_weakened, inotify\_missed, inotify\_gaps
+	Whether change events are on, and how many were replayed, inexact or missed since mounting.
+
+page\_cache\_reason
+	Present if reads use the kernel's page cache.
+
+waiting\_reason
+	Why requests have been waiting for long, and the remedy; otherwise null.
+
+cache\_hits, cache\_misses, cache\_hit\_rate, cache\_bytes, cache\_limit\_bytes
+	The queries that reached the mount's cache, and its memory.
+
+read\_local\_bytes, read\_follower\_bytes, read\_leader\_bytes
+	File data from a node on this machine, from other followers and from a remote leader.
+
+leases, exclusive\_leases, recalls
+	Leases held now, and leases taken away.
+
+local\_changes, synchronous\_changes, conflicts
+	The changes that write-back completed locally, those that waited for their commit, and those that had to wait
+	for another mount.
+
+uncommitted\_bytes, losses
+	What is not durable yet, and how often changes had to be rescued.
+
+kept\_bytes
+	The pages of mappings that the cluster has refused, and that the mount keeps in memory.
+
+refused\_writes, last\_refused\_write\_us
+	The requests that failed with ENOSPC or EDQUOT, and the time since the last one that may concern the caller, or
+	null.
+
+late\_changes, rescued\_changes, rescued\_files
+	The results of interrupted write-back; see CACHING.md.
+
+operations
+	Per operation: count, per\_second, mean\_us, max\_us, total\_us.
+
+The other fields serve to diagnose the mount itself.
+
+## locks
+
+The JSON object is *{"locks": [...]}*, with the table's columns in lower case, plus *session* and *inode*. *end* is
+null for EOF, and *path* for an unlinked file. A key's lock has the *pid* 0 and the *name* of its session.
+
+## verify
+
+The JSON object has *passed* and a list of *workloads*, each with *name*, *result*, *operations*,
+*torn\_reads*, *reason* and *counterexample*.
+
+## quota list
+
+The JSON object has *enabled*, which is false before the first *set*; *complete*,
+which is false during a count; and *accounts*. Each account has *kind*, *name*, *id*, *bytes*, *files*, *unlinked\_bytes*,
+*retained\_bytes*, *max\_bytes*, *max\_files*, *max\_retained\_bytes*, *writes\_refused* for that last limit, and
+*own\_limits* or, for a volume, *user\_quotas*.
+
+# SEE ALSO
+
+*quorumfs*(1)

@@ -1,0 +1,131 @@
+quorumfs-node(1)
+
+# NAME
+
+quorumfs-node - run one member of a cluster
+
+# SYNOPSIS
+
+*quorumfs* *node* [_ARGUMENTS_] [_OPTIONS_]
+
+*quorumfs*(1) describes the options and the exit codes that all commands share.
+
+# COMMANDS
+
+## node
+
+Runs one member in the foreground. SIGTERM and SIGINT transfer leadership and stop it. SIGHUP
+reloads its identity.
+
+*--config* _FILE_
+	Read the settings in _FILE_; see *quorumfs-node.conf*(5). Other options take precedence. The node does not start
+	if a file named machine-id beside _FILE_ differs from /etc/machine-id.
+
+*--get* _NAME_
+	With *--config*, only print the value of this setting.
+
+*--id* _N_
+	The number of this member. Required.
+
+*--data* _DIR_
+	The data directory, which is created if it is missing. Required.
+
+*--store* _DIR_
+	Keep file data on this further disk, and only the log and metadata in *--data*. Repeat the option for up to 24
+	disks, in any order. Existing data moves there. The node writes nothing to an unmounted mount point.
+
+	To use a replaced or emptied disk, create the file _DIR_/new. To move the data off a disk, or to give up a lost
+	one, create _DIR_/retire, and remove the option when *status* shows the disk as retired. Neither needs a restart.
+
+	If a new _DIR_ does not seem to be on a disk of its own, the node waits for one to be mounted there. Create
+	_DIR_/use-this-filesystem to use it anyway.
+
+*--listen* _ADDR_
+	The address for peers and clients. Required.
+
+*--cluster* _ID_=_ADDR_,...
+	All members of a new cluster. After the first start, the data directory records the members.
+
+*--join* _ADDR_,...
+	Members of a running cluster. The node waits for *member add*.
+
+*--witness*
+	As for *join*.
+
+*--advertise* _ADDR_
+	With *--join*: tell the members that this node has moved to _ADDR_, and look for them also at the _ID_=_ADDR_
+	entries of that list.
+
+*--new*
+	Form the cluster without first waiting for members that may already hold data. Use it only for the
+	first start of a cluster. A cluster of one node needs it.
+
+*--http* _HOST_:_PORT_
+	Serve /metrics, /health and a status page, without authentication.
+
+*--ca* _DIR_
+	Admit machines and renew certificates with the CA in _DIR_, and renew the identity files there whose
+	names end in .pem.
+
+*--member-file* _FILE_
+	Keep the current addresses of the members in _FILE_.
+
+*--plaintext*
+	Serve TCP without an identity, so that anyone who can connect may read and change everything. Otherwise such a node
+	does not start, even on loopback. QUORUMFS\_PLAINTEXT=1 has the same effect.
+
+*--validate*
+	Only check the options, the identity and the CA, and exit.
+
+*--heartbeat* _TIME_, *--election* _TIME_
+	The heartbeat interval and election timeout. The defaults are 100ms and 300ms.
+
+*--no-lease-reads*
+	Confirm each read with a majority. See "Clocks" in SEMANTICS.md.
+
+*--no-defrag*
+	Do not rewrite fragmented files or partly unused coded data while this node is the leader.
+
+*--scrub-interval* _TIME_
+	Verify all data on disk this often, or never with *off*. The default is 7d.
+
+*--scrub-rate* _SIZE_
+	The bytes that a scrub reads per second, at least 1M. The default is 32M.
+
+*--keep-free* _SIZE_
+	Leave this much of the filesystem of *--data* to other programs, such as 50G or 15.5%. The node may still
+	store data in a twentieth of the filesystem, up to 4 GiB.
+
+*--ssd-cache* _SIZE_
+	Limit the copies that *--data* keeps of small files and databases on slower data disks, or delete them with *off*.
+	See "Disks" in COPIES.md.
+
+*--checkpoint* _SIZE_, *--eager*, *--trail* _SIZE_
+	Tune how often checkpoints are taken, and how much log stays for slow followers; see *--help*.
+
+*--segment* _SIZE_
+	The size of a log segment. The default is 16M. A sole voter needs 4M to survive adjacent bad blocks, and *df*
+	needs 512K to be accurate.
+
+*--trace*
+	Log every step.
+
+# EXAMPLES
+
+; scripts/update-manual writes this section from cli/examples.c, for: node
+
+Run this machine's node in the foreground:
+
+```
+quorumfs node --config /etc/quorumfs/node.conf
+```
+
+Check its settings before a restart:
+
+```
+quorumfs node --config /etc/quorumfs/node.conf --validate
+```
+
+# SEE ALSO
+
+*quorumfs*(1), *quorumfs-setup*(1), *quorumfs-member*(1), *quorumfs-node.conf*(5)

@@ -1,0 +1,267 @@
+quorumfs-setup(1)
+
+# NAME
+
+quorumfs-setup - create a cluster, and add or remove machines
+
+# SYNOPSIS
+
+*quorumfs* *init*|*join*|*token*|*leave*|*address*|*up*|*down* [_ARGUMENTS_] [_OPTIONS_]
+
+*quorumfs*(1) describes the options and the exit codes that all commands share.
+
+# COMMANDS
+
+## init
+
+Creates a cluster that uses TLS and *copies auto*, starts its first node, mounts it, and makes both start at boot.
+Without *--dir*, it needs root and the installed systemd services. It never overwrites a cluster. Repeat it after an
+interruption, or to correct *--address*, *--data* or *--http*.
+
+*--address* _HOST_[:_PORT_]
+	Where the other machines reach this one. The default is the address of the default route, with port 7100.
+
+*--data* _DIR_
+	The node's data directory, which must be empty. The default is /var/lib/quorumfs.
+
+*--store* _DIR_
+	Also keep file data in this empty directory, on another disk. Repeat the option for each disk. *join* also
+	accepts a data disk of a replaced or removed member, and reuses its data. Unlike *disk add*, repeating the
+	command restarts the node.
+
+*--remove-store* _DIR_
+	In a repeated command, stop using a data disk that *status* shows as retired.
+
+*--http* _HOST_:_PORT_
+	Serve /metrics, /health and the status page there. The value off stops that.
+
+*--mount* _DIR_
+	The mount point, which must be empty. The default is /mnt/quorumfs, or _DIR_/mnt with *--dir*.
+
+*--no-mount*
+	Run only the node, which needs no FUSE. On a machine that has a mount, this removes it. The option
+	stays in force until the command is repeated with *--mount*.
+
+*--mount-options* _LIST_
+	Further options for the mount, separated by commas. Repeating the command with another list mounts again, which
+	is refused while a program uses the mount.
+
+*--zone* _NAME_
+	The room, rack or hypervisor whose members fail together; see COPIES.md. The default is this machine. A name has
+	at most 64 bytes, and is not a number.
+
+*--writeback*
+	Mount in write-back mode; see *mount.quorumfs*(8).
+
+*--compression*
+	Compress new file data, as after *compression on*.
+
+*--dir* _DIR_
+	Keep everything in _DIR_ and do without systemd. Give the same option to later commands, including *leave*,
+	*address* and *disk*.
+
+*--adopt*
+	Continue the cluster of one machine whose data directory, given with *--data*, has survived a reinstallation.
+	Its data disks must be mounted. The files, snapshots and role stay, and the address may differ. The CA is new,
+	so clients must join again, and a standby needs a new token, which *--standby* accepts.
+
+*--standby* _TOKEN_
+	Make the new cluster a standby of the one where *token create --standby* made the token. With -, the token is read
+	from stdin. See *standby* for the further options *--via*, *--rate*, *--max-lag* and *--skip-damaged*.
+
+## join
+
+*join* [_TOKEN_]
+	Add this machine to a cluster, with *init*'s options *--address*, *--data*, *--http*, *--store*,
+	*--remove-store*, *--mount*, *--no-mount*, *--mount-options*, *--zone*, *--writeback* and *--dir*. The token is
+	read from standard input if it is omitted or -. Once it has been accepted, a repeated command needs none. On a
+	machine that is set up, *init* and *join* both change these options.
+
+*--witness*
+	Vote, but keep file data only until the other members have it. A machine without data disks that replaces
+	a witness becomes one too.
+
+If a removal has lowered *copies auto* from three copies to two, the next storage machine restores the third. If
+*join* warns about the space instead, the cluster keeps two until you run *copies auto*.
+
+## token
+
+*token create* [*--role* _ROLE_] [*--volume* _PATH_] [*--ttl* _TIME_]
+	Print a token with which one machine can join, by default within 1h. The default role, node,
+	stores data or is a witness. A machine with the role read-write or read-only only mounts, and one with the role
+	admin can also administer the cluster. The command needs the role admin. With *--volume*, the
+	machine mounts only that volume, and its default role is read-write.
+
+*token create --replace* _MEMBER_ [*--with-stores*]
+	Print a token whose node takes the place of a member. See OPERATIONS.md. *--with-stores* announces that *join*
+	will get its data disks.
+
+*token create --standby*
+	Print a token for *init --standby* or *standby follow* at another site. Unless the snapshot schedule already has
+	*--every*, this schedules a snapshot every five minutes and keeps two.
+
+*token list* [*--json*]
+	List the tokens that can still be used, with their ids and who created them.
+
+*token revoke* _ID_ | _TOKEN_
+	Cancel a token that has not been used. A token also ends when its creator is revoked or leaves.
+
+A dead member can have the only copies of some data. To replace it, give *join* a *--store* for each of its data
+disks. If some of that data is not on them, *join* fails and the old member stays. Repeat it with the missing disks,
+or first give the data up with *member remove ID --force*. If the new machine has the old one's address, *join* can
+check only the amount of data before it removes the old member, and it warns afterwards if some is missing.
+
+## leave
+
+Undoes *init* or *join*: it moves the node's data to the other members, unmounts, removes the node,
+revokes the machine, and deletes its identities and settings. The data directory and the data disks are kept.
+
+It changes nothing if the cluster would lose its majority, or if the data cannot move.
+
+*--force*
+	Leave even if a mount is in use or keeps refused pages, the cluster cannot be reached, this is its last node, or
+	its data cannot move. The command lists the files whose only copy is here.
+
+*--dry-run*
+	Print the space and the failures survived, before and after, and change nothing. The exit code is 1 if the change
+	would be refused.
+
+## address
+
+*address* [_HOST_[:_PORT_]]
+	Change the address of this machine's node, and restart the node. The port stays the same unless one is given.
+	Without an argument, print the address, and fail if the machine has lost it.
+
+*--peer* _HOST_[:_PORT_]
+	The new address of another member. It is needed if no known address is still valid. It may also be that of a
+	standby's other cluster.
+
+## up
+
+Starts a cluster on this machine and mounts it at _DIR_/mnt. The same command resumes after *down* or a crash. In a
+directory made by *init* or *join*, it starts only that node and its mount.
+
+*--dir* _DIR_
+	The directory for data, sockets and logs. Required.
+
+*--nodes* _N_
+	The number of nodes in a new cluster, from 1 to 9. The default is 3.
+
+*--no-mount*
+	Start only the nodes.
+
+*--writeback*, *--compression*
+	As for *init*.
+
+*--http* _HOST_:_PORT_
+	Serve the pages of *node --http* from a separate process that survives the loss of any node. It has the metrics
+	of all nodes, and its /health fails only if the cluster is unavailable.
+
+*--wait* _TIME_
+	How long to wait for a leader. The default is 60s.
+
+## down
+
+Unmounts _DIR_/mnt and stops the processes that *up* started. The nodes stop only after the mounts have stored their
+changes. Other mounts stay mounted. The data is kept, but files that are still open in _DIR_/mnt stop working. Without
+*--force*, nothing is stopped while _DIR_/mnt keeps refused pages.
+
+*--dir* _DIR_
+	The directory given to *up*. Required.
+
+*--wait* _TIME_
+	How long to wait for a write-back mount. After that, the command fails and the nodes keep running. The default is
+	60s.
+
+*--force*
+	After the wait, stop the nodes anyway. Unmounted filesystems lose the changes that they have not stored.
+
+The exit code is 1 if a mount has ended with a loss that no *fsync*(2) reported. *down* finds only the mounts that
+could register in _DIR_/mounts. If a write-back mount stays mounted, its later changes wait in memory for the next
+*up*.
+
+# EXAMPLES
+
+; scripts/update-manual writes this section from cli/examples.c, for: init, join, token, leave, address, up, down
+
+Create a cluster, which the other machines reach under the name host1:
+
+```
+quorumfs init --address host1
+```
+
+Create a cluster that keeps its log on an SSD, and file data on a hard disk:
+
+```
+quorumfs init --data /srv/ssd/quorumfs --store /srv/disk1
+```
+
+Add this machine to a cluster, and mount at another place than /mnt/quorumfs:
+
+```
+quorumfs join --mount /mnt/shared
+```
+
+Add a small machine that only votes:
+
+```
+quorumfs join --witness
+```
+
+Let a machine join that may only read:
+
+```
+quorumfs token create --role read-only
+```
+
+Let a new machine take the place of host3:
+
+```
+quorumfs token create --replace host3
+```
+
+List the tokens that can still be used:
+
+```
+quorumfs token list
+```
+
+Cancel one of them:
+
+```
+quorumfs token revoke 5f0c2a9e41b7
+```
+
+Take this machine out of its cluster:
+
+```
+quorumfs leave
+```
+
+Move this machine's node to a new address:
+
+```
+quorumfs address 192.0.2.7
+```
+
+Do the same when the addresses of the other members have changed too:
+
+```
+quorumfs address 192.0.2.8 --peer 192.0.2.7
+```
+
+Start three nodes on this machine, and mount them at ~/qfs/mnt:
+
+```
+quorumfs up --dir ~/qfs
+```
+
+Stop the cluster that up has started, and keep its data:
+
+```
+quorumfs down --dir ~/qfs
+```
+
+# SEE ALSO
+
+*quorumfs*(1), *quorumfs-member*(1), *quorumfs-node*(1), *quorumfs-cert*(1)

@@ -1,0 +1,163 @@
+quorumfs-snapshot(1)
+
+# NAME
+
+quorumfs-snapshot - take snapshots, and restore files from them
+
+# SYNOPSIS
+
+*quorumfs* *snapshot*|*undelete* [_ARGUMENTS_] [_OPTIONS_]
+
+*quorumfs*(1) describes the options and the exit codes that all commands share.
+
+# COMMANDS
+
+## snapshot
+
+*snapshot create* [_NAME_]
+	Take a snapshot of the whole tree and print its name.
+
+*snapshot* _VERB_ *--volume* _PATH_ ...
+	Use the snapshots and the schedule of one volume, which keep nothing else. *delete --all* deletes all of them.
+	Wherever a command is given a path in the volume, their names hide those of the cluster's snapshots.
+	A former source keeps the snapshots of a volume that the new one has deleted, under the _PATH_ that *list* shows.
+
+*snapshot list* [*--json*]
+	Show the snapshots, the space that they retain, and the schedules.
+
+*snapshot delete* _NAME_...
+	Delete snapshots. This needs the role admin. One that a standby needs is only hidden until its next transfer, or
+	until the disks are full. *--dry-run* prints the name, .standby-_ID_, under which you can then delete it at once.
+
+*snapshot delete* *--dry-run* [*--json*] _NAME_...
+	Delete nothing, and print how much file data deleting all of these snapshots would free, counting one copy. The
+	JSON fields are *freed\_bytes*, and *after\_backups\_bytes* for data that a running backup keeps until it ends.
+
+*snapshot schedule* [*--hourly* _N_] [*--daily* _N_] [*--weekly* _N_] [*--every* _TIME_ *--keep* _N_] [*--off*]
+	Replace the schedule, which keeps the newest _N_ snapshots of each kind. This needs the role admin. Without
+	options, show the schedule. While the cluster has a standby, the period of *--every* stays unless you give that
+	option or *--off*.
+
+*snapshot schedule --when-full* delete|keep
+	By default, a write that finds the disks full deletes scheduled snapshots. With keep, it fails instead. A standby
+	always keeps its snapshots.
+
+*snapshot diff* _OLDER_ [_NEWER_] [*--path* _PATH_] [*--renames*] [*--json*]
+	List the paths that were added (A), changed (M) or removed (D). _NEWER_ defaults to the current tree.
+	With *--renames*, a removal and an addition of the same inode are one line (R), which also covers what has moved
+	with a directory. In JSON, such a change is renamed, and has the field from.
+
+The time of *snapshot diff*, of an increment, and of *undelete* in place with an identity depends on the changes that
+the snapshots retain, not on the size of the tree. *snapshot diff* reports a directory as changed only for its owner,
+permissions or attributes, and warns of omitted volumes.
+
+## undelete
+
+*undelete* [*--from* _NAME_] [*--to* _PATH_] [*--files-only*] [*--no-verify*] [*--timeout* _TIME_] _PATH_...
+	Restore each file or tree from the newest snapshot that has it, or from _NAME_. The command never overwrites: a
+	directory that still exists gets only the entries that it lacks. A file is restored whole or not at all, and
+	repeating the command completes an interrupted one. It exits with 1 if there was nothing to restore.
+
+	If a scheduled snapshot omits the files of a volume, the command restores the rest and exits with 7,
+	also with *--replace*. Through a mount, a volume made with *--no-snapshots* counts too.
+
+	The command restores nothing into a directory whose owner is now neither its owner in the snapshot nor the
+	caller, and then exits with 1; use *--to*. It also leaves out an entry that would become visible to more users
+	than in the snapshot, and *--to* refuses to reopen one that has been closed since.
+
+	The command reads the files that it restores, names those that have lost data, and then exits with 1. For a single file
+	without *--from*, it takes the newest readable version. *--no-verify* omits the reading.
+
+	Volumes and *--files-only* work as for *restore*, but a volume that exists keeps its settings. A file that moves into
+	or out of a volume with parity gets a copy of its data, which takes space.
+
+	Without *--to*, a deleted hard link is restored as a link if the file still has another name, with the same
+	contents and permissions. The search for that name is limited to two million entries.
+
+*undelete --replace* [*--from* _NAME_] [*--dry-run*] [*--force*] [*--no-undo*] _PATH_...
+	Make each file, tree or volume equal to the snapshot. With *--dry-run*, it only lists the paths that it would
+	add (A), modify (M) and delete (D). If a file or key there is locked, it names the lock holders and changes nothing,
+	unless *--force* is given. With *--no-undo*, which needs *--from*, it takes no snapshot first.
+
+*undelete --list* _PATH_...
+	Show the distinct versions of each _PATH_, each with the newest snapshot that has it.
+
+With an identity, the command works directly on the cluster. For an ordinary user without an identity, it copies
+from _.snapshots_ in a mount instead, with that user's permissions. On a cluster without TLS, *-C* selects the
+direct method. Copying through a mount differs in these ways:
+
+- Each _PATH_ must be in a mount, and *--replace* is not available.
+- The command reports the entries that the user may not read or create, restores the others, and exits with 1.
+- A volume becomes a plain directory. The restored files belong to the user, and lack inode flags and privileged attributes. Another user's file
+  loses its set-ID bits, and a group that cannot be kept loses its extra rights.
+- The schedule can delete the snapshot while the command runs.
+- If a directory above _PATH_ has since moved to another parent, give the former path and *--to*.
+- A renamed hard link is found only below the directory that held all of the file's names.
+
+These rules apply to *--replace*:
+
+- Each attempt first takes a snapshot, but the printed undo command always leads to the state before the first one.
+- The command changes nothing if a version that it would restore has lost data, unless *--no-verify* is given, or if
+  it would have to remove a volume or change an immutable or append-only file.
+- It stops at a file that has been written or locked since it took its snapshot. Repeat it to save the new contents
+  and continue. This check and the replacement are atomic.
+- A volume made with *--no-snapshots*, or one that the snapshot omits, stays as it is, and a path inside it is refused.
+- A hard link outside the tree keeps the present contents of a changed file.
+
+A confined identity can use *--replace* only with *--dry-run*.
+
+# EXAMPLES
+
+; scripts/update-manual writes this section from cli/examples.c, for: snapshot, undelete
+
+Take a snapshot:
+
+```
+quorumfs snapshot create before-upgrade
+```
+
+Delete a snapshot:
+
+```
+quorumfs snapshot delete before-upgrade
+```
+
+List what has changed in a directory since a snapshot:
+
+```
+quorumfs snapshot diff before-upgrade --path /projects
+```
+
+Show the snapshots and the space that they retain:
+
+```
+quorumfs snapshot list
+```
+
+Keep a day of hourly snapshots and a week of daily ones:
+
+```
+quorumfs snapshot schedule --hourly 24 --daily 7
+```
+
+Restore a deleted file from the newest snapshot that has it:
+
+```
+quorumfs undelete /mnt/quorumfs/report.txt
+```
+
+List the versions of a file:
+
+```
+quorumfs undelete --list /mnt/quorumfs/report.txt
+```
+
+Return a whole directory to a snapshot:
+
+```
+quorumfs undelete --replace --from before-upgrade /mnt/quorumfs/projects
+```
+
+# SEE ALSO
+
+*quorumfs*(1), *quorumfs-volume*(1), *quorumfs-backup*(1)

@@ -1,0 +1,142 @@
+quorumfs-standby(1)
+
+# NAME
+
+quorumfs-standby - keep a copy at another site, and switch to it
+
+# SYNOPSIS
+
+*quorumfs* *standby* [_ARGUMENTS_] [_OPTIONS_]
+
+*quorumfs*(1) describes the options and the exit codes that all commands share.
+
+# COMMANDS
+
+## standby
+
+See STANDBY.md. Each of these commands can be repeated after an interruption. A standby keeps at most about 32 recent
+copies.
+
+*standby sync*
+	Wait until the standby has the snapshot that is now the source's newest. On the source, wait for all standbys.
+	The command takes no snapshot, and it fails if the transfer has stopped, withholds a file or stays silent.
+
+*standby verify* [*--repair*]
+	Compare the latest copy with its origin, and print the files that differ. With *--repair*, compare with the
+	source's newest snapshot, fetch the differences and publish a new copy. Data that only the standby can read stays.
+
+*standby set*
+	Print or change this machine's *--via*, *--rate*, *--max-lag* and *--skip-damaged*.
+
+*standby demote* [*--force*]
+	Wait for the changes of write-back mounts, take the snapshot demoted-_DATE_, and refuse all further changes.
+	Print a token for *standby push*, which is valid for a day. Without *--force*, it refuses if some files would not
+	reach a standby.
+
+*standby promote* [*--force*]
+	Make a standby accept changes. Without *--force*, its source must be demoted and running, the last snapshot must
+	have arrived, and no other standby may have taken over or be silent. A forced promotion continues with inode
+	numbers above 2^32. On a demoted cluster, it undoes the demotion.
+
+*standby release*
+	Return the snapshots that a promotion has kept to their schedule, which deletes the outdated ones.
+
+*standby follow* _TOKEN_ [*--force*]
+	Make this cluster a standby of the one that made the token, or give a standby a new token. The cluster must be
+	empty, or share its past with the other. It needs *--force* if a volume without snapshots has files; those are
+	deleted if the new source lacks the volume.
+
+*standby push* _TOKEN_
+	Make the demoted cluster that printed the token a standby, and send this cluster's snapshots to it.
+
+*standby remove* _NAME_
+	On the source, release a standby's snapshots, and revoke the identity that its transfers use.
+
+*standby run* [*--node* _ID_]
+	The service that transfers the snapshots. Its messages go to the log of the node that starts it.
+
+*--via* _HOST_:_PORT_
+	Reach the other cluster only at this address. The value off selects the addresses of the members.
+
+*--rate* _SIZE_
+	Transfer at most this many bytes per second. The default, 0, sets no limit.
+
+*--max-lag* _TIME_
+	Both clusters are degraded while the copied snapshot is older than this. The default is 1h.
+
+*--skip-damaged*, *--no-skip-damaged*
+	Choose what happens to a file of which the source cannot read some range. By default, the standby's copy has
+	the earlier version of that file, or lacks it, until the file is replaced or deleted. With *--skip-damaged*,
+	the file arrives with a hole of up to 1 MiB for each such range, and the previous copy becomes a manual
+	snapshot. A warning then stays until *standby verify --repair* finds no such hole.
+
+*--timeout* _TIME_
+	Give up after this time. By default a command gives up only if a cluster is out of reach for 30s.
+
+# EXAMPLES
+
+; scripts/update-manual writes this section from cli/examples.c, for: standby
+
+Wait until the standby has the newest snapshot:
+
+```
+quorumfs standby sync
+```
+
+Compare the standby with its source, and fetch what differs:
+
+```
+quorumfs standby verify --repair
+```
+
+Limit the transfers to 2 MiB per second:
+
+```
+quorumfs standby set --rate 2M
+```
+
+Make the source read-only before a planned switch:
+
+```
+quorumfs standby demote
+```
+
+Let the standby accept changes:
+
+```
+quorumfs standby promote
+```
+
+Make this cluster a standby of another:
+
+```
+quorumfs standby follow TOKEN
+```
+
+Make a demoted cluster a standby of this one:
+
+```
+quorumfs standby push TOKEN
+```
+
+Make the source forget the standby named vault:
+
+```
+quorumfs standby remove vault
+```
+
+Let the schedule delete the snapshots that a promotion has kept:
+
+```
+quorumfs standby release
+```
+
+Run the transfers in the foreground:
+
+```
+quorumfs standby run
+```
+
+# SEE ALSO
+
+*quorumfs*(1), *quorumfs-setup*(1), *quorumfs-backup*(1)
