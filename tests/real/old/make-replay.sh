@@ -8,6 +8,7 @@
 #     placement/  from 0.4.0 on, the n1 and digests of a second cluster, whose four members move and code data
 #
 # Leases, locks and sessions are gone in the end, so only the earlier digests tell whether their rules have changed.
+# shellcheck disable=SC2016 # The server expands its own id.
 # shellcheck source=tests/real/lib/pairs.sh
 . "$TOP/tests/real/lib/pairs.sh"
 # shellcheck source=tests/real/lib/gateway.sh
@@ -54,6 +55,7 @@ standbys() {
     on origin volume create /imported --size 50M
     ! since 7 || on origin quota set 4322 --files 5000
     ! since 9 || on origin compression on
+    ! since 13 || on origin snapshot schedule --volume /imported --weekly 1
     site home init --standby "$(on origin token create --standby)"
     for _ in 1 2 3; do
         churn 60 "$SITES/origin/mnt/imported"
@@ -67,6 +69,7 @@ standbys() {
     ! since 7 || on home standby release
     ! since 9 || on home compression off
     on home snapshot schedule --off
+    ! since 13 || on home snapshot schedule --volume /imported --off
     site vault init --standby "$(on home token create --standby)" --no-mount
     copy home vault
     note_digest
@@ -156,6 +159,47 @@ volumes() {
     ask volume create /database --no-scheduled-snapshots
     attach "$WORK/exclusive" exclusive :/database
     churn 60 "$WORK/exclusive/in"
+    detach "$WORK/exclusive"
+}
+
+has_own_snapshot() { compgen -G "$P/history/.snapshots/every*"; }
+volume_snapshots() {
+    ask volume create /history --exclusive --no-scheduled-snapshots
+    ask volume set /history --shared
+    both 60 history/in
+    for name in own discarded; do
+        ask snapshot create --volume /history $name
+        both 40 history/in
+    done
+    ask snapshot delete --volume /history discarded
+    ask snapshot schedule --volume /history --every 1s --keep 1
+    until_ok 60 has_own_snapshot
+    both 60 history/in
+    sleep 2
+    ask snapshot schedule --volume /history --off
+    ask volume clone /history /cloned
+    ask volume rollback /history own
+    note_digest
+    ask volume create /removed --size 1M
+    ask snapshot create --volume /removed last
+    ask snapshot delete --all --volume /removed
+    ask volume delete /removed
+}
+
+# A pid file cannot be destroyed from elsewhere, and a held volume has one writer.
+refusals() {
+    sh -c 'set -C; echo $$ >"$0"; exec sleep 600' "$P/server.pid" &
+    until_ok 60 test -s "$W/server.pid"
+    note_digest
+    expect 1 busy kv delete server.pid
+    expect 1 busy kv put server.pid other
+    expect 1 busy mv "$W/keys/once" "$W/server.pid"
+    note_digest
+    kill $!
+    until_ok 60 kv delete server.pid
+    attach "$WORK/exclusive" exclusive :/database
+    expect 1 . kv put database/key refused
+    note_digest
     detach "$WORK/exclusive"
 }
 
@@ -283,6 +327,16 @@ placement() {
     for n in {1..8}; do yes "file $n" | head -c 300K >"$P/large$n"; done
     churn 100 "$P/shared"
     sleep 5
+    if since 13; then
+        ask volume create /films --parity
+        ask copies 3
+        ask parity on --volumes --after 0s
+        for n in {1..4}; do yes "film $n" | head -c 300K >"$P/films/$n"; done
+        sleep 10
+        note_digest
+        ask copies 2
+        ask parity on --all
+    fi
     ! since 11 || ask parity on --after 0s
     sleep 5
     rm "$P"/large[2-6]
@@ -324,6 +378,8 @@ if since 3; then volumes; fi
 if since 3; then snapshots; fi
 if since 8; then entries; fi
 if since 9; then compression; fi
+if since 13; then volume_snapshots; fi
+if since 13; then refusals; fi
 if since 9; then kept_pages; fi
 yes fragment | dd of="$P/fragmented" bs=1K count=200 iflag=fullblock oflag=sync status=none
 interruption conflict cp "$P/keys/once" "$P/conflict/damaged"
