@@ -35,17 +35,14 @@ int kv_read_all(int fd, const char *what, size_t max, struct buf *out);
 int kv_read_value(const char *arg, bool may_stdin, struct buf *out);
 /* Says what a negative status means and returns the exit code. */
 int kv_explain(struct slice key, int status, bool changed);
-/* Reports who holds the volumes of the keys in a change that has failed with EBUSY. */
-void kv_name_holders(struct cli_client *c, const struct kv_args *a, const struct kv_op *op);
+/* As cli_call(). If a change fails with EBUSY, it reports who holds the volumes of its keys. */
+int kv_call_naming_holders(struct cli_client *c, const struct kv_args *a, struct kv_op op, struct kv_reply *reply,
+                           struct buf *data);
 /* Refuses a key (if `exact`) or a prefix that no key can match. Returns 0 or an exit code. */
 int kv_check_prefix(struct slice key, bool exact);
 /* Waits for a first reply from the cluster. Returns 0 or an exit code. */
 int kv_connect(struct cli_client *c, const struct kv_args *a);
 int kv_flush(void);                     /* stdout: 0 or an exit code */
-
-/* kv_older.c: as cli_call(), for an operation that may use KV_SET. */
-int kv_call_at_any_level(struct cli_client *c, const struct kv_args *a, struct kv_op op, struct kv_reply *reply,
-                         struct buf *data);
 
 /* kv_list.c, kv_txn.c, kv_watch.c: 0 or an exit code */
 int kv_list(struct cli_client *c, const struct kv_args *a, int argc, char **argv);

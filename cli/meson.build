@@ -44,7 +44,6 @@ cli_sources = files(
   'kv/kv_holders.c',
   'kv/kv_keys.c',
   'kv/kv_list.c',
-  'kv/kv_older.c',
   'kv/kv_print.c',
   'kv/kv_reach.c',
   'kv/kv_serve.c',

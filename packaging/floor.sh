@@ -58,42 +58,6 @@ old_programs() {
     done
 }
 
-# The releases up to the floor serve TCP without an identity unasked. A later one would not start again.
-check_plaintext() {
-    runs_node && [ -z "$(setting IDENTITY)" ] || return 0
-    case $(setting LISTEN) in "" | unix:*) return 0 ;; esac
-    unit=$(systemctl show --property ExecStart --property Environment quorumfs.service 2>/dev/null || true)
-    case "$(setting OPTIONS) $unit" in *--plaintext* | *--identity* | *QUORUMFS_PLAINTEXT=1* | *QUORUMFS_IDENTITY=*) return 0 ;; esac
-    cat >&2 <<END
-quorumfs: nothing was changed, because this machine's node has no identity, and the new release would not start it.
-Anyone who can connect to such a node can read and change everything. To accept that, add --plaintext to OPTIONS in
-/etc/quorumfs/node.conf, and repeat this installation. MANUAL-SETUP.md describes how to give the nodes identities.
-END
-    exit 1
-}
-
-# The NFS server lists its active exports in etab. A path there has octal escapes, where findmnt prints hexadecimal ones.
-exported_mounts() {
-    findmnt --raw --noheadings --types fuse.quorumfs --output TARGET | while read -r escaped; do
-        point=$(env printf %b "$escaped")
-        cut -f1 /var/lib/nfs/etab 2>/dev/null | sed 's/\\/\\0/g' | while read -r export; do
-            case $(env printf %b "$export")/ in "$point"/*) printf '%s\n' "$point" ;; esac
-        done
-    done | sort -u
-}
-
-check_exports() {
-    exported=$(exported_mounts)
-    [ -n "$exported" ] && [ "$(cat /proc/sys/fs/leases-enable 2>/dev/null)" = 1 ] || return 0
-    cat >&2 <<END
-quorumfs: nothing was changed, because the new release would refuse this machine's NFS export of
-$(printf '%s\n' "$exported" | sed 's/^/  - /')
-Its clients can read old data while the kernel's leases are on. Run "sysctl fs.leases-enable=0", add that setting to
-/etc/sysctl.d, restart the NFS server, and repeat this installation. SHARING.md has the details.
-END
-    exit 1
-}
-
 # ---- breaks that need no step before the installation ----
 
 # These print a command in each line: the ones that run here outside containers, and those of units, cron jobs and scripts.
@@ -189,7 +153,7 @@ check_floor() {
     # A later release refuses them already.
     if [ -z "$release" ] || precedes "${floor%.*}" "${release%.*}"; then return; fi
     found=$(old_programs)
-    [ -n "$found" ] || { check_plaintext; check_exports; name_breaks; return; }
+    [ -n "$found" ] || { name_breaks; return; }
     cat >&2 <<END
 quorumfs: nothing was changed, because the new release works only with programs and clusters of $floor or later, and
 $(printf '%s\n' "$found" | sed 's/^/  - /')

@@ -24,7 +24,6 @@ int volume_snapshots_fetch(struct cli_client *client, uint64_t timeout_ms, uint6
         .code = KV_VSNAP_LIST, .ino = volume, .name = slice_str(volume ? "" : path + (path[0] == '/'))};
     *out = (struct volume_snapshots){0};
     int err = cli_call(client, &op, timeout_ms, NULL, &out->reply);
-    if (err == -EOPNOTSUPP) return 0;
     return err ? err : volume_snapshots_decode(out);
 }
 
@@ -67,7 +66,7 @@ int volume_snapshots_fetch_volumes(struct cli_client *client, uint64_t timeout_m
         if (!err) put_bytes(histories, buf_slice(&page));
     } while (!err && page.n);
     buf_free(&page);
-    return err == -EOPNOTSUPP ? 0 : err;
+    return err;
 }
 
 struct kv_volume_history volume_snapshots_history_of(struct slice histories, uint64_t volume)
@@ -117,8 +116,6 @@ const char *volume_snapshots_explain(int err)
     case -ENFILE:
         return "all volumes together can have 10000 snapshots, including all that their schedules keep; see "
                "`quorumfs snapshot list`";
-    case -EOPNOTSUPP:
-        return "snapshots of volumes need release 0.13.0 on every member; see `quorumfs status`";
     case QE_STANDBY:
         return "a standby or a demoted cluster neither takes nor schedules snapshots of volumes; see `quorumfs status`";
     default:

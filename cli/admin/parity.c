@@ -149,11 +149,8 @@ static int check_layout(const struct cluster_facts *f, struct budget b, struct k
 }
 
 /* Whoever has made a parity volume may take `parity on` to mean only that one. */
-static int check_scope(const struct admin *j, const struct parity_args *a, const struct budget *b)
+static int check_scope(const struct parity_args *a, const struct budget *b)
 {
-    const struct status *leader = copies_view(&j->f).leader;
-    if (a->volumes && leader->format_level && strverscmp(leader->format_level, level_release(LEVEL_0_13)) < 0)
-        return fail(EXIT_FAILED, "--volumes needs release 0.13.0 on all members; `quorumfs status` shows the upgrade");
     if (a->volumes || a->all || b->settings.parity.on || !b->has_parity_volume) return EXIT_OK;
     return fail(EXIT_FAILED, "a volume has --parity; run `quorumfs parity on --volumes` to code only such volumes, or "
                              "`quorumfs parity on --all` to code every file");
@@ -237,7 +234,7 @@ static int change(struct admin *j, const struct parity_args *a, struct kv_copies
     if (!on && !settings.parity.on && !a->dry_run) return EXIT_OK;
     const bool sets_scope = a->volumes || (a->all && settings.parity.volume_parities);
     settings.parity = wanted_parity(a, b);
-    int code = on ? check_scope(j, a, b) : EXIT_OK;
+    int code = on ? check_scope(a, b) : EXIT_OK;
     if (!code && on) code = check_layout(&j->f, *b, settings.parity);
     if (code) return code;
     const struct forecast after = preview_forecast(&j->f, &proposal);

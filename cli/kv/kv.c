@@ -206,7 +206,7 @@ static int simple(struct cli_client *c, const struct kv_args *a, enum kv_code co
     if (!result) result = (has_value ? kv_new_key : kv_full_key)(a, slice_str(argv[0]), &key);
     if (!result) {
         struct kv_op op = {.code = code, .name = buf_slice(&key), .data = buf_slice(&value)};
-        int status = kv_call_at_any_level(c, a, op, &reply, &data);
+        int status = kv_call_naming_holders(c, a, op, &reply, &data);
         struct slice got = buf_slice(&data);
         if (status < 0) result = kv_explain(slice_str(argv[0]), status, code != KV_GET);
         else if (a->json) result = print_facts(kv_shown_key(a, op.name), &reply, code != KV_DELETE, code == KV_GET ? &got : NULL);
@@ -234,7 +234,7 @@ static int cas(struct cli_client *c, const struct kv_args *a, int argc, char **a
                            .name2 = buf_slice(&old),
                            .data = buf_slice(&value),
                            .flags = a->absent | kv_cas_flags(a->put_code)};
-        int status = kv_call_at_any_level(c, a, op, &reply, NULL);
+        int status = kv_call_naming_holders(c, a, op, &reply, NULL);
         if (status == QE_MISMATCH && a->absent) result = fail(EXIT_CONFLICT, "%s: the key already exists", argv[0]);
         else if (status < 0) result = kv_explain(slice_str(argv[0]), status, true);
         else if (a->json) result = print_facts(kv_shown_key(a, op.name), &reply, true, NULL);

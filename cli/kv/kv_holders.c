@@ -15,7 +15,7 @@ static bool changes_below(const struct kv_op *op, struct slice directory)
     return false;
 }
 
-void kv_name_holders(struct cli_client *c, const struct kv_args *a, const struct kv_op *op)
+static void name_holders(struct cli_client *c, const struct kv_args *a, const struct kv_op *op)
 {
     struct buf holders = {0}, why = {0};
     struct kv_volume_holder holder;
@@ -25,4 +25,12 @@ void kv_name_holders(struct cli_client *c, const struct kv_args *a, const struct
             notice("%s", (const char *)why.p);
     buf_free(&holders);
     buf_free(&why);
+}
+
+int kv_call_naming_holders(struct cli_client *c, const struct kv_args *a, struct kv_op op, struct kv_reply *reply,
+                           struct buf *data)
+{
+    const int status = cli_call(c, &op, a->timeout_ms, reply, data);
+    if (status == -EBUSY) name_holders(c, a, &op);
+    return status;
 }

@@ -326,7 +326,7 @@ static int run(struct cli_client *c, const struct kv_args *a, const struct kv_tx
         code = fail(EXIT_FAILED, "this transaction cannot be sent: %s", err_text(err));
     } else {
         struct kv_op op = {.code = KV_TXN, .data = buf_slice(&request)};
-        int status = kv_call_at_any_level(c, a, op, &reply, &data);
+        int status = kv_call_naming_holders(c, a, op, &reply, &data);
         code = status < 0 ? kv_explain(slice_str("the transaction"), status, true)
                           : print_results(a, t, &reply, buf_slice(&data));
     }

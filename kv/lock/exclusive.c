@@ -117,8 +117,6 @@ static void on_tested(struct kv_takeover *t, const struct kv_reply *reply)
     find_volume(t);
 }
 
-static bool has_use_query(const struct kv_takeover *t) { return kv_client_level(t->config.client) >= LEVEL_0_13; }
-
 static void ask_for_use(struct kv_takeover *t, uint32_t flags,
                         void (*next)(struct kv_takeover *, const struct kv_reply *))
 {
@@ -172,15 +170,12 @@ static void on_requested(struct kv_takeover *t, const struct kv_reply *reply)
     if (!decode_result(reply, &result)) return finish(t, reply->status < 0 ? reply->status : QE_FRAME);
     if (result.outcome == LOCK_DONE) {
         check(t->call.session == kv_client_session(t->config.client));
-        return has_use_query(t) ? ask_for_use(t, KV_USE_AWAITS_WRITERS, on_drained) : finish(t, 0);
+        return ask_for_use(t, KV_USE_AWAITS_WRITERS, on_drained);
     }
     if (!kv__lock_refused(&result) || t->sent_at < t->until) return wait_a_round(t);
-    if (has_use_query(t)) return ask_for_use(t, 0, on_refusal_explained);
-    t->result.use = (struct kv_volume_use){.holder = result.mount};
-    finish(t, -EAGAIN);
+    ask_for_use(t, 0, on_refusal_explained);
 }
 
-/* With LOCK_ONE_MOUNT, a refusal names the holder. */
 static void request_lock(struct kv_takeover *t)
 {
     const struct kv_op op = {.code = KV_LOCK,

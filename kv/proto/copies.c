@@ -72,7 +72,7 @@ uint32_t kv_volume_parities(uint32_t voters, uint32_t copies)
 
 static void code_member(struct codec c, struct kv_member_copies *member)
 {
-    /* Release 0.12.0 checks this byte, and then uses the later one. */
+    /* A reader checks this byte, and then uses the later one. */
     enum kv_stuck unused = member->stuck == KV_STUCK_STALLED ? KV_STUCK_MEMBERS : member->stuck;
     code_u64(c, member->id);
     code_u8(c, member->witness);

@@ -76,7 +76,7 @@ static struct kv_op key_op(struct actor *a)
     if (op.code != KV_LIST) op.data = some_data(a);
     if (op.code == KV_LIST) op.name.n -= below(a, 3);
     if (op.code == KV_CAS) op.flags = chance(a, 50);
-    if (op.code == KV_PUT && op.data.n % 4 == 3 && a->world->cluster->opt.node.level >= LEVEL_0_13) op.code = KV_SET;
+    if (op.code == KV_PUT && op.data.n % 4 == 3) op.code = KV_SET;
     if (op.code == KV_PUT && op.data.n % 2) op.code = KV_REPLACE;
     if (op.code == KV_TXN) op.data = some_transaction(a, op.data);
     return op;

@@ -163,7 +163,7 @@ static void put_script(struct buf *b, const struct kv_txn *t)
 
 
 /* The first time it is answered with any bytes, the second time it is compared. */
-int kv_call_at_any_level(struct cli_client *c, const struct kv_args *a, struct kv_op request, struct kv_reply *reply, struct buf *data)
+int kv_call_naming_holders(struct cli_client *c, const struct kv_args *a, struct kv_op request, struct kv_reply *reply, struct buf *data)
 {
     const struct kv_op *op = &request;
     static struct kv_txn t;

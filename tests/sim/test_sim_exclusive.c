@@ -528,12 +528,11 @@ static struct machine *leave_to_intruder(struct machine *holder)
 
 /* ---- runs ---- */
 
-static struct machine *start_at(uint64_t seed, enum format_level level)
+static struct machine *start(uint64_t seed)
 {
     struct sim_options options;
     sim_options_default(&options, seed);
     options.title = "exclusive mounts";
-    options.node.level = level;
     memset(&w, 0, sizeof w);
     w.cluster = sim_cluster_new(&options);
     w.writeback = seed % 2;
@@ -554,8 +553,6 @@ static struct machine *start_at(uint64_t seed, enum format_level level)
     expect_to_serve(w.machines, "its start");
     return w.machines;
 }
-
-static struct machine *start(uint64_t seed) { return start_at(seed, LEVEL_NEWEST); }
 
 static void check_one_writer(void)
 {
@@ -632,9 +629,9 @@ static void test_waiting_mount_releases_deleted_files(void **state)
     check_file_and_stop();
 }
 
-static void refuse_restore(enum format_level level)
+static void test_no_restore_under_a_sleeping_holder(void **state)
 {
-    silence(start_at(2, level), true);
+    silence(start(2), true);
     work(70000);
     assert_int_equal(tool((struct kv_op){.code = KV_UNLINK, .ino = w.volume, .name = slice_str("rows")}), -EBUSY);
     assert_int_equal(tool((struct kv_op){.code = KV_LINK, .ino = w.file, .ino2 = w.volume, .name = slice_str("new")}),
@@ -642,26 +639,10 @@ static void refuse_restore(enum format_level level)
     check_file_and_stop();
 }
 
-static void test_no_restore_under_a_sleeping_holder(void **state)
-{
-    refuse_restore(LEVEL_0_12);
-    refuse_restore(LEVEL_NEWEST);
-}
-
-/* The log of 0.12.0 must replay as it did. */
-static void test_others_write_below_the_level(void **state)
-{
-    start_at(2, LEVEL_0_12);
-    assert_int_equal(tool((struct kv_op){.code = KV_SETATTR, .ino = w.file, .flags = FS_SET_MODE, .mode = S_IRUSR}), 0);
-    const struct fs_volume exclusive = {.exclusive = true};
-    assert_int_equal(tool(kv_op_volume_create(FS_ROOT_INO, slice_str("new"), &exclusive, 0, 0)), -EOPNOTSUPP);
-    check_file_and_stop();
-}
-
-/* Another mount has been delegated the volume's locks, and does not return them. Below the level, no query follows. */
+/* Another mount has been delegated the volume's locks, and does not return them. */
 static void test_a_recall_is_no_grant(void **state)
 {
-    struct machine *next = start_at(2, LEVEL_0_12), *delegate = next + 1;
+    struct machine *next = start(2), *delegate = next + 1;
     const struct kv_op close = {.code = KV_SESSION_CLOSE};
     struct buf lock = {0};
     assert_int_equal(call_through(next->client, close), 0);
@@ -681,8 +662,8 @@ static void test_a_recall_is_no_grant(void **state)
     check_file_and_stop();
 }
 
-/* A program of 0.12.0 marks a volume with the attribute, asks for that, and cannot decode the option in a list. */
-static void test_the_previous_release_sees_an_exclusive_volume(void **state)
+/* Archives and old logs mark an exclusive volume with the attribute. */
+static void test_the_attribute_sets_the_option(void **state)
 {
     start(2);
     const struct slice name = slice_str(KV_EXCLUSIVE_XATTR);
@@ -801,9 +782,8 @@ int main(void)
         cmocka_unit_test(test_one_writer_under_faults),
         cmocka_unit_test(test_waiting_mount_releases_deleted_files),
         cmocka_unit_test(test_no_restore_under_a_sleeping_holder),
-        cmocka_unit_test(test_others_write_below_the_level),
         cmocka_unit_test(test_a_recall_is_no_grant),
-        cmocka_unit_test(test_the_previous_release_sees_an_exclusive_volume),
+        cmocka_unit_test(test_the_attribute_sets_the_option),
         cmocka_unit_test(test_late_write_back_is_rescued),
         cmocka_unit_test(test_command_keeps_its_hold_or_stops_writing),
         cmocka_unit_test(test_held_volume_is_not_removed_or_shared),

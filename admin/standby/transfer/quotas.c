@@ -116,20 +116,19 @@ static int import_schedules(struct standby_link *link, const struct omap *of_sou
     return standby__site_failed(link, link->standby, err);
 }
 
-/* The schedules of volumes run only after a promotion. A cluster with a member of 0.12.0 has none. */
+/* The schedules of volumes run only after a promotion. */
 static int copy_schedules(struct standby_link *link)
 {
     struct omap *of_source = omap_new(), *of_standby = omap_new();
     struct standby_site *site = link->source;
     int err = fetch_schedules(site, of_source);
     if (!err) err = fetch_schedules(site = link->standby, of_standby);
-    const bool is_too_old = err == -EOPNOTSUPP;
-    if (!is_too_old) err = standby__site_failed(link, site, err);
+    err = standby__site_failed(link, site, err);
     if (!err) err = import_schedules(link, of_source, of_standby, of_standby);
     if (!err) err = import_schedules(link, of_source, of_standby, of_source);
     omap_free(of_source);
     omap_free(of_standby);
-    return is_too_old ? 0 : err;
+    return err;
 }
 
 int standby__copy_quotas(struct standby_link *link)

@@ -42,18 +42,11 @@ static int send_differences(struct transfer *t)
     return err;
 }
 
-static enum kv_delta_mode delta_mode(const struct standby_link *link)
-{
-    const enum format_level level =
-        level_min(kv_client_level(link->source->client), kv_client_level(link->standby->client));
-    return level >= LEVEL_0_13 ? KV_DELTA_WITH_OPTIONS : KV_DELTA_CHANGES;
-}
-
 /* Data gets its parity mark when it arrives, and the listings of a comparison have no options. */
 static int announce_parity(struct transfer *t)
 {
     struct standby_pages pages = {.site = t->link->source,
-                                  .mode = delta_mode(t->link),
+                                  .mode = KV_DELTA_WITH_OPTIONS,
                                   .to = t->link->of_standby.state.progress.target.id,
                                   .at = FS_POSITION_VOLUMES,
                                   .until = FS_POSITION_END};
@@ -70,7 +63,7 @@ static int send_delta(struct transfer *t, uint64_t from)
 {
     const struct kv_site_state *state = &t->link->of_standby.state;
     struct standby_pages pages = {.site = t->link->source,
-                                  .mode = delta_mode(t->link),
+                                  .mode = KV_DELTA_WITH_OPTIONS,
                                   .from = from,
                                   .to = state->progress.target.id,
                                   .others = buf_slice(&t->plan.others),

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # limit: 400
-# release: 0.12.0
+# release: 0.13.0
 # Containers of Debian's Docker engine keep writing to a shared and an exclusive volume while the nodes, the mounts and the
 # plugin are upgraded from the previous release. No container restarts, and no line is lost.
 # shellcheck disable=SC2016 # The containers expand their script.
@@ -15,7 +15,7 @@ prepare_for_containers
 cd "$WORK"
 
 NEW=$QFS QFS=$WORK/quorumfs
-ln -s "$("$TOP/tests/real/old/build.sh" 0.12.0)" "$QFS"
+ln -s "$("$TOP/tests/real/old/build.sh" 0.13.0)" "$QFS"
 C=$(addr 1),$(addr 2),$(addr 3)
 members=1=$(addr 1),2=$(addr 2),3=$(addr 3)
 for n in 1 2 3; do node $n --cluster "$members" --new; done
@@ -45,8 +45,8 @@ upgrade_node() {
     both_progress
 }
 
-docker volume create --driver quorumfs shared
-docker volume create --driver quorumfs --opt exclusive=true db
+docker volume create --driver quorumfs --opt exclusive=false shared
+docker volume create --driver quorumfs db
 for name in shared db; do start $name; done
 both_progress
 
@@ -59,18 +59,17 @@ kill "$plugin"
 wait "$plugin"
 start_plugin
 both_progress
-has_level 0.12.0
-expect 1 'exclusive=false' docker volume create --driver quorumfs early
-docker volume create --driver quorumfs --opt exclusive=false early
+has_level 0.13.0
+docker volume create --driver quorumfs early
 
 say "the other members follow"
 for n in 2 3; do upgrade_node $n; done
-until_ok 60 has_level 0.13.0
+until_ok 60 has_level 0.14.0
 both_progress
 expect 1 'Read-only' rm "$P/volumes/db/numbers"
 touch "$P/volumes/shared/other"
 docker volume create --driver quorumfs later
-expect 0 '^db later$' sh -c "'$QFS' volume list '$P/volumes' --json |
+expect 0 '^db early later$' sh -c "'$QFS' volume list '$P/volumes' --json |
     jq -r '[.volumes[] | select(.exclusive) | .path | split(\"/\")[-1]] | sort | join(\" \")'"
 
 say "every line has arrived, and the new plugin releases the volume of the old one"
