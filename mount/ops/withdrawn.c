@@ -26,12 +26,12 @@ static void ask(struct request *r)
     mount__send(r);
 }
 
-/* A cluster that still has a node of the previous release cannot tell. After ESTALE, the kernel looks the name up
- * again. A caller whose capabilities cover the obstacle counts as its owner, and the next one may be another user's. */
+/* After ESTALE, the kernel looks the name up again. A caller whose capabilities cover the obstacle counts as its owner,
+ * and the next one may be another user's. */
 static void finish_check(struct request *r, const struct kv_reply *reply)
 {
-    if (reply->status < 0 && reply->status != -EOPNOTSUPP) return mount__reply_stale(r, reply->status);
-    if (reply->status >= 0 && reply->off) {
+    if (reply->status < 0) return mount__reply_stale(r, reply->status);
+    if (reply->off) {
         const uint32_t owner = (uint32_t)reply->off;
         const bool is_capable = mount__caller_capable_over(r->req, CAP_DAC_READ_SEARCH, owner) ||
                                 mount__caller_capable_over(r->req, CAP_DAC_OVERRIDE, owner);

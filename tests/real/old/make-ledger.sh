@@ -14,6 +14,10 @@ echo theirs >"$M/dir/damaged"
 kill -CONT "$(<point.pid)"
 until_ok 30 grep 'saved /lost+found' point.log
 
+# shellcheck disable=SC2016 # The server expands its own id.
+sh -c 'set -C; echo $$ >point/pid; exec sleep 600' &
+server=$!
+until_ok 10 test -s "$M/pid"
 exec 5>point/locked 6>point/unlinked 7<point/dir
 printf 12345 >&5
 rm point/unlinked
@@ -34,4 +38,5 @@ chmod +x successor
 ln -sf successor quorumfs
 q mount --upgrade point
 exec 5>&- 6>&- 7<&-
+kill "$server"
 wait

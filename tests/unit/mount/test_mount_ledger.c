@@ -1,8 +1,8 @@
 /* test_mount_ledger.c - the ledger's table, and the ledger that the previous release wrote in an upgrade.
  *
  * The mount of that fixture had the directory "dir" and two files open. "locked" had an flock and a waiter for it, and
- * the other file had been unlinked. A write to "dir/damaged" had been rescued, and no fsync had reported that.
- * tests/real/old/make-ledger.sh writes it. */
+ * the other file had been unlinked. A write to "dir/damaged" had been rescued, and no fsync had reported that. A
+ * server had a pid file. tests/real/old/make-ledger.sh writes it. */
 #include <fcntl.h>
 #include <linux/fuse.h>
 #include <setjmp.h>
@@ -169,7 +169,8 @@ static void test_the_previous_release_loads(void **state)
     assert_false(m.ledger.head->quickstat);
     assert_int_equal(count_slots(&m.ledger, SLOT_FILE), 3);
     assert_int_equal(count_slots(&m.ledger, SLOT_DIRECTORY), 1);
-    assert_int_equal(count_slots(&m.ledger, SLOT_LOCK_RANGE), 1);
+    assert_int_equal(count_slots(&m.ledger, SLOT_PID_FILE), 1);
+    assert_int_equal(count_slots(&m.ledger, SLOT_LOCK_RANGE), 2);
     assert_int_equal(m.ledger.head->position.session, m.ledger.head->client.session);
 
     for (uint32_t i = 0; i < m.ledger.count; i++)
@@ -184,7 +185,7 @@ static void test_the_previous_release_loads(void **state)
     check_marks(&m);
 
     mount__held_renew(&m);
-    assert_int_equal(count_slots(&m.ledger, SLOT_LOCK_RANGE), 1);
+    assert_int_equal(count_slots(&m.ledger, SLOT_LOCK_RANGE), 2);
     mount__locks_free(&m);
     assert_int_equal(count_slots(&m.ledger, SLOT_LOCK_RANGE) + count_slots(&m.ledger, SLOT_LOCK_OWNER), 0);
     mount__mappings_free(&m);
