@@ -14,7 +14,7 @@
 
 #define INIT_HAS_EXPIRE_ONLY      (UINT64_C(1) << 35) /* Debian's Linux 6.1 has it too. */
 #define INIT_DIRECT_IO_ALLOW_MMAP (UINT64_C(1) << 36) /* Linux 6.6 */
-#define INIT_HAS_SYNCFS           (UINT64_C(1) << 43) /* protocol 7.47; it takes effect only for root */
+#define INIT_HAS_SYNCFS           (UINT64_C(1) << 44) /* protocol 7.47; it takes effect only for root */
 #define PARALLEL_PROTOCOL_MINOR   40u                 /* Linux 6.9 */
 #define NO_COPY_PROTOCOL_MINOR    44u                 /* Linux 6.16 */
 #define PRUNE_PROTOCOL_MINOR      45u                 /* Linux 6.18 */

@@ -11,7 +11,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-enum { HAS_SYNCFS_IN_FLAGS2 = 1U << (43 - 32), OPCODE_SYNCFS = 50 };
+enum { HAS_SYNCFS_IN_FLAGS2 = 1U << (44 - 32), OPCODE_SYNCFS = 50 };
 
 static int device = -1;
 static bool is_answered, is_accepted;
