@@ -29,6 +29,7 @@ expect 1 'Read-only' tee -a all/db/rows <<<second
 until_ok 5 grep -F "volume /db was refused, because '$holder' holds it" all.log
 expect 1 "held by '$holder'" q kv put db/rows second
 expect 1 "held by '$holder'" q volume set --absolute /db --exclusive
+expect 2 'cannot be combined' q volume set --absolute /db --exclusive --shared
 expect 0 '^first$' cat all/db/rows
 q backup --path /db db.tar
 is /db holder_silent false || die "a live holder is listed as silent"
