@@ -172,9 +172,9 @@ static const char *const examples[] = {
     /* Let the standby accept changes. */
     "standby promote",
     /* Make this cluster a standby of another. */
-    "standby follow TOKEN",
+    "standby follow",
     /* Make a demoted cluster a standby of this one. */
-    "standby push TOKEN",
+    "standby push",
     /* Make the source forget the standby named vault. */
     "standby remove vault",
     /* Let the schedule delete the snapshots that a promotion has kept. */

@@ -65,9 +65,9 @@ interruption, or to correct *--address*, *--data* or *--http*.
 	Its data disks must be mounted. The files, snapshots and role stay, and the address may differ. The CA is new,
 	so clients must join again, and a standby needs a new token, which *--standby* accepts.
 
-*--standby* _TOKEN_
-	Make the new cluster a standby of the one where *token create --standby* made the token. With -, the token is read
-	from stdin. See *standby* for the further options *--via*, *--rate*, *--max-lag* and *--skip-damaged*.
+*--standby* [_TOKEN_]
+	Make the new cluster a standby of the one where *token create --standby* made the token. Without _TOKEN_, the command
+	asks for it or reads it from stdin, so that no other user can see it. See *standby* for the further options *--via*, *--rate*, *--max-lag* and *--skip-damaged*.
 
 ## join
 

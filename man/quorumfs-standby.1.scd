@@ -41,12 +41,13 @@ copies.
 *standby release*
 	Return the snapshots that a promotion has kept to their schedule, which deletes the outdated ones.
 
-*standby follow* _TOKEN_ [*--force*]
+*standby follow* [_TOKEN_] [*--force*]
 	Make this cluster a standby of the one that made the token, or give a standby a new token. The cluster must be
 	empty, or share its past with the other. It needs *--force* if a volume without snapshots has files; those are
-	deleted if the new source lacks the volume.
+	deleted if the new source lacks the volume. Without _TOKEN_, this command and *standby push* ask for it or read it
+	from stdin, so that no other user can see it.
 
-*standby push* _TOKEN_
+*standby push* [_TOKEN_]
 	Make the demoted cluster that printed the token a standby, and send this cluster's snapshots to it.
 
 *standby remove* _NAME_
@@ -110,13 +111,13 @@ quorumfs standby promote
 Make this cluster a standby of another:
 
 ```
-quorumfs standby follow TOKEN
+quorumfs standby follow
 ```
 
 Make a demoted cluster a standby of this one:
 
 ```
-quorumfs standby push TOKEN
+quorumfs standby push
 ```
 
 Make the source forget the standby named vault:

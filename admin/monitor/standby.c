@@ -62,9 +62,9 @@ static void check_standby(struct problems *list, const struct cluster_facts *f, 
                     .remedy = REMEDY_FOLLOW_AGAIN);
     else
         check_dialer(list, f, standby,
-                     standby_is_site(f) ? "`quorumfs standby follow TOKEN` on another machine here, with a token from "
+                     standby_is_site(f) ? "`quorumfs standby follow` on another machine here, with a token from "
                                           "`quorumfs token create --standby` on the source"
-                                        : "`quorumfs standby push TOKEN` on another machine here, with the token from "
+                                        : "`quorumfs standby push` on another machine here, with the token from "
                                           "`quorumfs standby demote` on the standby");
     if (!standby->error || list->n > before) return;
     PROBLEM_ADD(list, STANDBY_STOPPED, .kind = "standby", .name = standby->name,

@@ -61,7 +61,7 @@ int pairing_load(const char *home, struct pairing *out)
                     "this machine runs no standby service; use the machine on which `init --standby`, `standby follow` "
                     "or `standby push` was run, with its --dir if it has one");
     if (read_settings(machine_path(home, MACHINE_PAIRING), out)) return EXIT_OK;
-    return fail(EXIT_FAILED, "cannot read the settings in %s; replace them with `quorumfs standby follow TOKEN`",
+    return fail(EXIT_FAILED, "cannot read the settings in %s; replace them with `quorumfs standby follow`",
                 out->dir.text);
 }
 

@@ -82,9 +82,9 @@ int standby_run_demote(struct own_site *own, bool force)
         if (own->status.state.role == KV_SITE_DEMOTED) standby_review_successors(own, !force);
         fputs(own->status.state.role == KV_SITE_STANDBY
                   ? "This cluster is already a standby; for a switch, demote its source. Any earlier push has ended.\n"
-                    "To let the source push, run `quorumfs standby push TOKEN` there, within a day, with this token:\n"
+                    "To let the source push, run `quorumfs standby push` there, within a day, with this token:\n"
                   : "At the other site, run `quorumfs standby promote`. To make this cluster its standby, then run\n"
-                    "`quorumfs standby push TOKEN` there, within a day, with this token:\n",
+                    "`quorumfs standby push` there, within a day, with this token:\n",
               stderr);
         puts(text);
     }
@@ -276,7 +276,7 @@ int standby_run_init(struct setup_request *setup, const struct pairing_request *
     if (in_use && !(pairing_has_token(home, &request->token) && (m.stage == STAGE_ENROLLED || pairing_exists(home))))
         return fail(EXIT_FAILED,
                     "%s already belongs to a cluster, and was left unchanged; to make that cluster a standby, run "
-                    "`quorumfs standby follow TOKEN%s`",
+                    "`quorumfs standby follow%s`",
                     machine_subject(&m), machine_option(&m).text);
     if (in_use) code = pairing_prepare(m.dir, NULL, request, &pairing);
     const struct setup_standby steps = {prepare_machine, follow_with_new_cluster, request};

@@ -12,8 +12,8 @@
 struct setup_args {
     struct setup_request request;
     struct option_list stores;
-    const char *standby;
-    bool adopt;
+    char *token; /* of --standby */
+    bool standby, adopt;
     struct pairing_request pairing;
 };
 
@@ -42,13 +42,22 @@ struct setup_args {
      "keep everything in DIR and do without systemd; then use DIR with -C, `up` and `down`"}
 /* clang-format on */
 
+static const char *take_standby(void *args, const char *token)
+{
+    struct setup_args *a = args;
+    a->standby = true;
+    a->token = (char *)token; /* It is a part of argv. */
+    return NULL;
+}
+
 static const struct option_row init_options[] = {
     MACHINE_OPTIONS,
     {"--compression", OPTION_ON, FIELD(compression), "compress new file data, as after `quorumfs compression on`"},
     {"--adopt", OPTION_ON, OPTION_FIELD(struct setup_args, adopt),
      "continue the cluster of one machine whose data directory has survived a reinstallation"},
-    {"--standby TOKEN", OPTION_PATH, OPTION_FIELD(struct setup_args, standby),
-     "make the new cluster a standby of the one where `token create --standby` made TOKEN; - reads it from stdin"},
+    {"--standby[=TOKEN]", OPTION_CALL, .call = take_standby,
+     .help = "make the new cluster a standby of the one where `token create --standby` made the token; without "
+             "TOKEN, ask for it or read it from stdin"},
     OPTION_PAIRING(struct setup_args, NULL),
     {0},
 };
@@ -67,6 +76,7 @@ static const struct command_line init_line = {
         "Creates a cluster that uses TLS, starts its first node, mounts it, and makes both start at boot. It prints\n"
         "a token for each of the next two machines. An interrupted command can be repeated.\n",
     .options = init_options,
+    .operands = 1,
 };
 
 static const struct command_line join_line = {
@@ -96,10 +106,12 @@ static int run(struct setup_args *a)
 int cmd_init(int argc, char **argv)
 {
     struct setup_args a = {.request = {.command = "init", .founder = true}, .pairing.options = PAIRING_NO_OPTIONS};
-    int code = options_parse(&init_line, argc, argv, &a, NULL);
+    struct parsed_line parsed;
+    int code = options_parse(&init_line, argc, argv, &a, &parsed);
+    if (!code && parsed.count && (!a.standby || a.token)) code = options_refuse_operand(&parsed, 0);
     if (!code && !a.standby && pairing_options_given(&a.pairing.options))
         code = usage_error("init", "--via, --rate, --max-lag and --skip-damaged need --standby");
-    if (!code && a.standby) code = standby_take_token("init", a.standby, &a.pairing);
+    if (!code && a.standby) code = standby_take_token("init", parsed.count ? parsed.operands[0] : a.token, &a.pairing);
     if (!code) code = run(&a);
     if (!code && a.request.compression)
         code = compression_enable("init", a.request.dir ? a.request.dir : MACHINE_SYSTEM_DIR);

@@ -23,12 +23,15 @@ const char *standby_take_via(void *field, const char *value)
     return off || valid ? NULL : "HOST:PORT or off";
 }
 
-int standby_take_token(const char *command, const char *text, struct pairing_request *out)
+int standby_take_token(const char *command, char *argument, struct pairing_request *out)
 {
     char line[TOKEN_LINE_MAX];
-    if (strcmp(text, "-") == 0) text = token_read(line);
-    if (!text) return usage_error(command, "stdin holds no token");
+    char *text = argument && strcmp(argument, "-") != 0 ? argument : token_read(line);
+    if (!text)
+        return usage_error(command, "stdin holds no token; get one with `quorumfs %s` on the other cluster",
+                           out->pushes ? "standby demote" : "token create --standby");
     const char *fault = token_parse(text, &out->token, &out->members);
+    memset(text, 'x', strlen(text));
     return fault ? fail(EXIT_USAGE, "%s", fault) : EXIT_OK;
 }
 
@@ -54,8 +57,8 @@ static const struct command_line command_line = {
              "       quorumfs standby set [OPTIONS]\n"
              "       quorumfs standby demote [--force]\n"
              "       quorumfs standby promote [--force]\n"
-             "       quorumfs standby follow TOKEN [OPTIONS]\n"
-             "       quorumfs standby push TOKEN [OPTIONS]\n"
+             "       quorumfs standby follow [TOKEN] [OPTIONS]\n"
+             "       quorumfs standby push [TOKEN] [OPTIONS]\n"
              "       quorumfs standby remove NAME\n"
              "       quorumfs standby release\n"
              "       quorumfs standby run\n"
@@ -71,7 +74,8 @@ static const struct command_line command_line = {
              "  release  let the schedule delete the snapshots that a promotion has kept\n"
              "  run      the service that transfers the snapshots; the node starts it\n",
     .notes = "To set up a standby, run `quorumfs token create --standby` on the source, and\n"
-             "`quorumfs init --standby TOKEN` on a machine at the other site.\n",
+             "`quorumfs init --standby` on a machine at the other site. That command, follow\n"
+             "and push ask for the token, or read it from stdin.\n",
     .options = options,
     .verbs = "sync verify set demote promote follow push remove release run",
     .operands = 1,
@@ -114,14 +118,12 @@ static int run_on_site(enum verb verb, const struct standby_args *a, struct own_
 
 static int take_operand(const struct parsed_line *parsed, struct standby_args *a)
 {
-    bool needs_token = parsed->verb == FOLLOW || parsed->verb == PUSH, needed = needs_token || parsed->verb == REMOVE;
-    if (!parsed->count)
-        return needed ? usage_error("standby", "%s needs a %s", parsed->verb_name, needs_token ? "TOKEN" : "NAME")
-                      : EXIT_OK;
-    a->operand = parsed->operands[0];
+    char *operand = parsed->count ? parsed->operands[0] : NULL;
+    a->operand = operand;
     a->pairing.pushes = parsed->verb == PUSH;
-    if (!needed) return usage_error("standby", "unexpected argument '%s'", a->operand);
-    return needs_token ? standby_take_token("standby", a->operand, &a->pairing) : EXIT_OK;
+    if (parsed->verb == FOLLOW || parsed->verb == PUSH) return standby_take_token("standby", operand, &a->pairing);
+    if (parsed->verb == REMOVE) return operand ? EXIT_OK : usage_error("standby", "remove needs a NAME");
+    return operand ? usage_error("standby", "unexpected argument '%s'", operand) : EXIT_OK;
 }
 
 int cmd_standby(int argc, char **argv)

@@ -22,7 +22,8 @@
 /* clang-format on */
 
 const char *standby_take_via(void *field, const char *value);
-/* Parses the token, or a line of stdin if `text` is "-". Returns an exit code. */
-int standby_take_token(const char *command, const char *text, struct pairing_request *out);
+/* Parses the token, or a line of stdin if `argument` is NULL or "-". Returns an exit code. The argument is overwritten,
+ * because every user can read it in the process list. */
+int standby_take_token(const char *command, char *argument, struct pairing_request *out);
 
 #endif

@@ -63,8 +63,7 @@ static int create_for_standby(struct token_args *a)
         return usage_error("token", "--standby cannot be combined with --role, --volume or --replace");
     int code = select_cluster(a);
     if (!code) code = standby_run_token(&a->cluster, a->life_ms, a->timeout_ms);
-    if (!code && isatty(STDERR_FILENO))
-        fputs("On a machine at the other site, run: quorumfs init --standby -\n", stderr);
+    if (!code && isatty(STDERR_FILENO)) fputs("On a machine at the other site, run: quorumfs init --standby\n", stderr);
     return code;
 }
 
@@ -232,8 +231,8 @@ static const struct option_row options[] = {
      "the new machine brings the stores of that member, so do not warn of its last copies", .verbs = "create"},
     {"--volume PATH", OPTION_PATH, FIELD(volume), "confine the machine to this volume; the default role is read-write",
      .verbs = "create"},
-    {"--standby", OPTION_ON, FIELD(standby),
-     "the token is for a standby at another site: `quorumfs init --standby TOKEN`", .verbs = "create"},
+    {"--standby", OPTION_ON, FIELD(standby), "the token is for a standby at another site: `quorumfs init --standby`",
+     .verbs = "create"},
     {"--ttl TIME", OPTION_TIME, FIELD(life_ms), "how long the token is valid (default 1h)", .min = 1000,
      .max = KV_TOKEN_LIFE_MAX_S * UINT64_C(1000), .verbs = "create"},
     {"--json", OPTION_ON, FIELD(json), "print JSON", .verbs = "list"},

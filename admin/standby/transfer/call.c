@@ -78,9 +78,8 @@ int standby__fail(struct standby_link *link, int err, const char *format, ...)
 
 static const char *new_token_advice(const struct standby_link *link)
 {
-    if (link->pushes)
-        return "run `quorumfs standby demote` on the standby, and `quorumfs standby push TOKEN` on the source";
-    return "run `quorumfs token create --standby` on the source, and `quorumfs standby follow TOKEN` on the standby";
+    if (link->pushes) return "run `quorumfs standby demote` on the standby, and `quorumfs standby push` on the source";
+    return "run `quorumfs token create --standby` on the source, and `quorumfs standby follow` on the standby";
 }
 
 static bool needs_new_token(const struct standby_link *link, const struct standby_site *site, int err)

@@ -13,19 +13,20 @@ for n in 1 2 3 4; do
 done
 until_ok 60 on 2 "quorumfs status --check"
 
-# type_in HOST COMMAND runs a command as ann, or as root if it begins with sudo. Her current directory carries over.
+# type_in HOST COMMAND runs a command as ann, or as root if it begins with sudo. Her current directory carries over. If the
+# command asks for a token, she pastes what the previous one has printed.
 type_in() {
     local user=ann
     [[ $2 != sudo\ * ]] || user=root
     on "$1" "cd \"\$(cat /run/ann/cwd 2>/dev/null || echo /run/ann)\"
         HOME=/run/ann TMPDIR=/run/ann setpriv --reuid $user --regid $user --clear-groups bash -ec ${2@Q}'
-            [ $user = root ] || pwd >/run/ann/cwd'" </dev/null
+            [ $user = root ] || pwd >/run/ann/cwd'" <<<"$printed"
 }
 outputs=0 printed=''
 while read -r line; do
     if [[ $line =~ ^ann@host([0-9])\$\ (.*) ]]; then
         say "$line"
-        printed=$(type_in "${BASH_REMATCH[1]}" "${BASH_REMATCH[2]/TOKEN/$printed}")
+        printed=$(type_in "${BASH_REMATCH[1]}" "${BASH_REMATCH[2]}")
     elif [ -n "$line" ]; then
         [ "$printed" = "$line" ] || die "the README shows '$line', but the command printed '$printed'"
         outputs=$((outputs + 1))

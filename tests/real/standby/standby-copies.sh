@@ -36,7 +36,7 @@ expect 1 "on the other cluster" q standby follow -C "$C" "$token"
 expect 1 "has no standby" q standby sync -C "$C"
 
 say "the first copy is exact, and the command can be repeated"
-for _ in 1 2; do vault init --standby - --via $GATEWAY --address "$(addr 7)" <<<"$token"; done
+for dash in '' -; do vault init --standby $dash --via $GATEWAY --address "$(addr 7)" <<<"$token"; done
 expect 0 "running at" vault init --zone attic
 refute grep -E "qfs1|quorumfs join" <<<"$said"
 copy_now

@@ -36,9 +36,9 @@ on home down
 shift_clock $((740 * 86400))
 on home up
 on vault up
-expect 1 "standby follow TOKEN" copy home vault
-until_ok 60 shows "stopped: .*standby follow TOKEN" on vault status
-on vault standby follow "$(token home)"
+expect 1 "standby follow" copy home vault
+until_ok 60 shows "stopped: .*standby follow" on vault status
+token home | on vault standby follow
 copy home vault
 has_one_row home vault
 
@@ -46,7 +46,7 @@ say "the machine that dials is replaced"
 site bigger join "$(on vault token create --replace vault)"
 on vault leave
 C=$WORK/bigger
-advises standby-stopped "standby follow TOKEN"
+advises standby-stopped "standby follow"
 on bigger standby follow "$(token home)"
 copy home bigger
 resolved standby-stopped
