@@ -6,11 +6,15 @@
  *
  * Other programs take EINTR for an absent file: a mirror whose os.walk() is interrupted deletes its copies. A hard
  * mount therefore gives it only after Ctrl-C, or after a SIGTERM during an outage, which would otherwise delay a
- * shutdown. The users of a soft mount expect calls to fail, so SIGALRM, SIGHUP and every SIGTERM interrupt there.
+ * shutdown. Even that SIGTERM interrupts no request that finds, examines, opens or lists a file. The users of a soft
+ * mount expect calls to fail, so SIGALRM, SIGHUP and every SIGTERM interrupt there.
  *
  * The kernel sends one INTERRUPT per request, even if SIGKILL follows later. Interrupted requests are therefore polled
  * until they end. */
 #include "mount/caller/interrupt.h"
+
+#include <linux/fuse.h>
+
 #include "mount/caller/signals.h"
 #include "mount/caller/system_call.h"
 #include "mount/quickstat.h"
@@ -31,11 +35,32 @@ static void warn_of_hidden_callers(const struct mount *m)
                          "parent of it");
 }
 
-static bool interrupts(struct mount *m, enum signal_effect effect)
+/* The kernel reads ACLs and symbolic links while it follows a path. */
+static bool finds_files(uint32_t opcode)
 {
+    switch (opcode) {
+    case FUSE_LOOKUP:
+    case FUSE_GETATTR:
+    case FUSE_READLINK:
+    case FUSE_GETXATTR:
+    case FUSE_LISTXATTR:
+    case FUSE_OPEN:
+    case FUSE_CREATE:
+    case FUSE_OPENDIR:
+    case FUSE_READDIR:
+    case FUSE_READDIRPLUS:
+        return true;
+    default:
+        return false;
+    }
+}
+
+static bool interrupts(const struct request *r, enum signal_effect effect)
+{
+    struct mount *m = r->m;
     if (effect == SIGNAL_INTERRUPT || effect == SIGNAL_UNKNOWN) return true;
     if (m->soft_timeout_ms) return effect == SIGNAL_ROUTINE || effect == SIGNAL_SHUTDOWN;
-    return effect == SIGNAL_SHUTDOWN && mount__cluster_is_absent(m);
+    return effect == SIGNAL_SHUTDOWN && !r->interrupt.finds_files && mount__cluster_is_absent(m);
 }
 
 static void poll_caller(struct timer *timer)
@@ -49,7 +74,7 @@ static void poll_caller(struct timer *timer)
     enum signal_effect effect = mount__signal_pending(fuse_req_ctx(r->req)->pid);
     if (effect == SIGNAL_FATAL) return mount__cancel(r);
     if (effect == SIGNAL_UNKNOWN) warn_of_hidden_callers(r->m);
-    if (interrupts(r->m, effect) && now >= r->interrupt.since + GRACE_NS) mount__withdraw(r);
+    if (interrupts(r, effect) && now >= r->interrupt.since + GRACE_NS) mount__withdraw(r);
 }
 
 static void on_interrupt(fuse_req_t req, void *request)
@@ -72,6 +97,7 @@ static void check_visibility(const struct request *r)
 void mount__interrupt_watch(struct request *r)
 {
     check_visibility(r);
+    r->interrupt.finds_files = finds_files(((const struct fuse_in_header *)r->m->in.mem)->opcode);
     r->interrupt.timer = (struct timer){.fire = poll_caller, .arg = r};
     fuse_req_interrupt_func(r->req, on_interrupt, r);
 }
@@ -94,8 +120,7 @@ static void poll_page_reader(struct timer *timer)
     struct request *r = timer->arg;
     const pid_t thread = fuse_req_ctx(r->req)->pid;
     const bool had_signal = !r->must_complete;
-    r->must_complete =
-        r->phase != REQUEST_CALL || !interrupts(r->m, mount__signal_pending(thread)) || !is_reading(thread);
+    r->must_complete = r->phase != REQUEST_CALL || !interrupts(r, mount__signal_pending(thread)) || !is_reading(thread);
     if (fuse_req_interrupted(r->req)) return poll_caller(timer);
     clock_arm(r->m->clock, timer, clock_now(r->m->clock) + PAGES_POLL_NS);
     if (had_signal) mount__withdraw(r);

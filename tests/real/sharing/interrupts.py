@@ -8,7 +8,7 @@ import signal
 import subprocess
 import tempfile
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from multiprocessing.process import BaseProcess
 from pathlib import Path
 
@@ -29,15 +29,14 @@ def frozen(mount: str) -> Iterator[None]:
 
 
 class Interrupts(outage.Blocking):
-    def probe(self, path: Path, number: signal.Signals) -> BaseProcess:
-        """Signals a process that waits in access(2). Its exit code is the call's errno."""
-
-        def access() -> None:
-            os._exit(LIBC.access(bytes(path), os.F_OK) and ctypes.get_errno())
-
-        process = self.blocked(access, number)
+    def call(self, number: signal.Signals, function: Callable[[], int]) -> BaseProcess:
+        """Signals a process that waits in a function of the C library. Its exit code is the call's errno."""
+        process = self.blocked(lambda: os._exit(ctypes.get_errno() if function() < 0 else 0), number)
         os.kill(process.pid, number)
         return process
+
+    def probe(self, path: Path, number: signal.Signals) -> BaseProcess:
+        return self.call(number, lambda: LIBC.access(bytes(path), os.F_OK))
 
     def test_only_ctrl_c_ends_a_wait_for_another_mount(self) -> None:
         numbers = signal.SIGINT, signal.SIGTERM, signal.SIGHUP
@@ -55,14 +54,25 @@ class Interrupts(outage.Blocking):
         for waiter in waiters:
             self.join(waiter)
 
-    def test_sigterm_ends_a_wait_in_an_outage_but_sighup_does_not(self) -> None:
-        os.fsync(self.open(self.a / "f"))
+    def test_sigterm_ends_a_read_in_an_outage_but_finds_every_file(self) -> None:
+        fd = self.open(self.a / "f")
+        os.write(fd, b"x")
+        os.fsync(fd)
+        directory = self.open(self.a, os.O_RDONLY)
+        buffer = ctypes.create_string_buffer(4096)
+        size, start = ctypes.c_size_t(len(buffer)), ctypes.c_long(0)
         with outage.outage():
             time.sleep(LONGER_THAN_GRACE)
-            reloaded = self.probe(self.a / "f", signal.SIGHUP)
-            self.join(self.probe(self.a / "f", signal.SIGTERM), errno.EINTR)
-            self.assertTrue(reloaded.is_alive())
-        self.join(reloaded)
+            waiters = [self.call(signal.SIGHUP, lambda: LIBC.pread(fd, buffer, size, start)),
+                       self.probe(self.a / "f", signal.SIGTERM),
+                       self.call(signal.SIGTERM, lambda: LIBC.fstat(fd, buffer)),
+                       self.call(signal.SIGTERM, lambda: LIBC.open(b"/proc/self/fd/%d" % fd, os.O_RDONLY)),
+                       self.call(signal.SIGTERM, lambda: LIBC.getdents64(directory, buffer, size))]
+            self.join(self.call(signal.SIGTERM, lambda: LIBC.pread(fd, buffer, size, start)), errno.EINTR)
+            time.sleep(1)
+            self.assertTrue(all(waiter.is_alive() for waiter in waiters))
+        for waiter in waiters:
+            self.join(waiter)
 
     @contextlib.contextmanager
     def mounted_in(self, *namespace: str) -> Iterator[tuple[Path, Path]]:

@@ -5,6 +5,7 @@
 #include <dirent.h>
 #include <signal.h>
 #include <sys/mount.h>
+#include <sys/statfs.h>
 
 #include "mount/restart.h"
 
@@ -91,6 +92,24 @@ static int exit_code_of(pid_t pid)
     assert_int_equal(waitpid(pid, &status, 0), pid);
     assert_true(WIFEXITED(status));
     return WEXITSTATUS(status);
+}
+
+static void test_sigterm_makes_no_file_look_absent(void **state)
+{
+    put("f", "x", 1);
+    standin_stop(s, true);
+    const pid_t finder = start_stat(0, SIGTERM), measurer = fork();
+    if (measurer == 0) {
+        sigaction(SIGTERM, &(struct sigaction){.sa_handler = on_alarm}, NULL);
+        _exit(statfs(standin_point(s, 0), &(struct statfs){0}) ? errno : 0);
+    }
+    assert_true(eventually(standin_pending(s, 0) == 2));
+    usleep(500000);
+    ok(kill(measurer, SIGTERM));
+    assert_int_equal(exit_code_of(measurer), EINTR);
+    usleep(300000);
+    standin_stop(s, false);
+    assert_int_equal(exit_code_of(finder), 0);
 }
 
 /* The second call on the soft mount outlasts the grace period of the calls on the hard mount. */
@@ -386,6 +405,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         test_of(test_killed_while_waiting), test_of(test_handled_signal),
+ test_of(test_sigterm_makes_no_file_look_absent),
         test_of(test_alarm_and_hangup_interrupt_only_a_soft_mount), test_of(test_soft), test_of(test_soft_list),
         test_of(test_unknown_fate), test_of(test_notification_waits_for_a_read), test_of(test_unmount_while_waiting),
         test_of(test_former_holder_cannot_write), test_of(test_mount_that_loses_its_volume_ends),
