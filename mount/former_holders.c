@@ -151,13 +151,6 @@ static pid_t parent_of(pid_t process)
     return thread__find_above(process, &parent) ? parent : 0;
 }
 
-static bool descends_from(pid_t process, pid_t thread)
-{
-    const pid_t ancestor = thread__process(thread);
-    while (process && process != ancestor) process = parent_of(process);
-    return process != 0;
-}
-
 /* /proc names the file of a descriptor, but not its handle. Each other handle that the process or an ancestor has
  * opened accounts for one descriptor, and a further one counts as a copy. */
 static bool has_copy(const struct mount *m, pid_t process, struct slice open_files, const struct handle *lost)
@@ -167,7 +160,7 @@ static bool has_copy(const struct mount *m, pid_t process, struct slice open_fil
     for (const struct list *l = m->handles.next; descriptors && l != &m->handles; l = l->next) {
         const struct handle *h = container_of(l, struct handle, link);
         if (h != lost && h->node == lost->node && h->opener)
-            descriptors -= descends_from(process, (pid_t)mount__slot(&m->ledger, h->opener)->pid);
+            descriptors -= family__descends_from(process, (pid_t)mount__slot(&m->ledger, h->opener)->pid);
     }
     return descriptors > 0;
 }

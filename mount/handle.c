@@ -52,6 +52,7 @@ struct handle *mount__handle_restore(struct mount *m, uint64_t id)
 void mount__handle_free(struct mount *m, struct handle *h)
 {
     if (h->opener) mount__slot_free(&m->ledger, h->opener);
+    if (h->worker) mount__slot_free(&m->ledger, h->worker);
     mount__slot_close(&m->ledger, h->id);
     check(h->node->handles > 0);
     h->node->handles--;

@@ -135,6 +135,8 @@ int kv_explain(struct slice key, int status, bool changed)
     case -EBUSY:
         return fail(EXIT_FAILED, "%.*s is busy: it is the pid file of a running process, or a mount or command holds its volume; "
                                  "see `quorumfs locks`", n, k);
+    case -ETXTBSY:
+        return fail(EXIT_FAILED, "%.*s is a program that runs from a mount: stop it, or delete the key first", n, k);
     case -EDQUOT:
         return fail(EXIT_FAILED, "%.*s: %s: delete something, or raise the limit with `quorumfs volume set` or `quorumfs quota set`", n, k, err_text(status));
     case -ENOSPC:

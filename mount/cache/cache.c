@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
+#include "mount/cache/programs.h"
+
 #define DATA_IDLE_NS   (30 * NS_PER_S)  /* Data is idle when no file has been used for this long. */
 #define ENTRY_IDLE_NS  (300 * NS_PER_S) /* A lease is returned when its inode has not been used for this long. */
 #define IDLE_CHECK_NS  (5 * NS_PER_S)
@@ -157,6 +159,7 @@ static void on_tick(struct timer *timer)
     c->tick_at = UINT64_MAX;
     if (c->requests.timed) cache__wake(c);
     c->requests.timed = false;
+    cache__programs_tick(c);
     cache__send_wanted(c);
     cache__release_idle(c);
     cache__kernel_tick(c);
@@ -174,6 +177,7 @@ struct cache *cache_new(struct clock *clock, struct kv_client *client, const str
     c->replica = kv_replica_new();
     c->fs = kv_replica_fs(c->replica);
     c->current_names = omap_new();
+    c->programs = omap_new();
     c->snapshots = cache__snapshots_new(client, config->bytes / SNAPSHOT_SHARE);
     c->leases.limit = KV_LEASES_MAX;
     c->scans.reads = xcalloc(1, sizeof *c->scans.reads);
@@ -220,6 +224,7 @@ void cache_free(struct cache *c)
     cache__entries_free(&c->entries);
     buf_free(&c->leases.tight);
     omap_free(c->current_names);
+    omap_free(c->programs);
     loans_free(c->kernel.names);
     free(c->kernel.searches);
     free(c->scans.reads);

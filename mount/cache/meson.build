@@ -21,6 +21,7 @@ cache_sources = files(
   'pace.c',
   'paths.c',
   'pattern.c',
+  'programs.c',
   'quota.c',
   'ranges.c',
   'readahead.c',

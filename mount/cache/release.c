@@ -2,6 +2,7 @@
  *
  * The holder batches recalls by returning idle subtrees. If the writer recalled its guesses instead, a wrong guess
  * could revoke the leases of a silent mount. */
+#include "mount/cache/programs.h"
 #include "mount/cache/state.h"
 
 #define EXCLUSIVE_IDLE_NS (1 * NS_PER_S)
@@ -95,7 +96,8 @@ static bool is_left_to_others(const struct cache *c, const struct entry *e)
 static enum kv_lease needed_lease(const struct cache *c, const struct entry *e)
 {
     const enum kv_lease needed = e->level != KV_LEASE_NONE ? e->level : cache__kernel_needs(c, e);
-    return needed == KV_LEASE_NONE && e->path.passage ? KV_LEASE_NAME : needed;
+    if (needed != KV_LEASE_NONE) return needed;
+    return e->path.passage || (e->held != KV_LEASE_NONE && cache__is_running(c, e->ino)) ? KV_LEASE_NAME : needed;
 }
 
 void cache__release(struct cache *c, struct entry *e, enum kv_lease keep)
@@ -114,7 +116,7 @@ void cache__release(struct cache *c, struct entry *e, enum kv_lease keep)
     }
     check(e->level <= e->held);
     list_remove(&e->aging);
-    if (e->held == e->level) return;
+    if (e->held == e->level || (e->held == KV_LEASE_NAME && !e->path.passage)) return;
     list_push_back(&c->leases.deferred, &e->aging);
     cache__tick_by(c, c->now + CHECK_NS);
 }
@@ -276,4 +278,5 @@ void cache__release_epoch(struct cache *c)
         cache__hold(c, e, KV_LEASE_NONE);
         e->demand.withdrawn = e->demand.asking;
     }
+    if (omap_count(c->programs)) cache__tick_by(c, 0);
 }

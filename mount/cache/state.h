@@ -14,7 +14,7 @@
  *   loans.c     names that the kernel has      turns.c     shares the link between users
  *   snapshots.c metadata of named snapshots    tour.c      reads their directories ahead
  *   gaps.c      lets small calls pass a copy   forecast.c  limits the small files fetched ahead
- *   tenure.c    leases of mapped files
+ *   tenure.c    leases of mapped files        programs.c  leases of running programs
  *
  * An entry has two lease levels. The cache relies on `level`. The store will record `held` when it has applied the
  * returns that are in the stream.
@@ -29,7 +29,8 @@
  *      +-------- DEFERRED <----------+  if the kernel may still get the attributes:
  *        it has dropped them            `level` is NONE, and `held` stays ATTR
  *
- * A passage (paths.h) is deferred in the same way, with `held` at NAME.
+ * A passage (paths.h) is deferred in the same way, with `held` at NAME. A running program (programs.h) has that
+ * level too, but no timeout ends it.
  *
  * All leases belong to one epoch, and they all become NONE without a return when it ends:
  *
@@ -42,7 +43,7 @@
  *  1. The cache answers only while the epoch is ACTIVE and renewed.
  *  2. It then has the current rows of every entry whose level is at least ATTR, unless a synchronous change that may
  *     touch the entry is in flight. At level ATTR, a directory's entries are current only in part (listing.h).
- *  3. level <= held, and an entry is in leases.deferred exactly if level < held.
+ *  3. level <= held, and an entry is in leases.deferred exactly if level < held, unless it is held only for a program.
  *  4. A local change uses only entries that are EXCLUSIVE and not pinned.
  *  5. An entry is not freed while it is held, pinned or dirty.
  *  6. committed <= sent, and every chunk after `committed` is in memory.
@@ -213,6 +214,7 @@ struct cache {
     struct fs *fs;
     struct entries entries;
     struct omap *current_names; /* (directory, first name) to the last name of a range (listing.c) */
+    struct omap *programs;      /* the running ones, by inode (programs.c) */
     struct scans scans;
     struct cache_snapshots *snapshots;
     struct ranges data;

@@ -37,7 +37,7 @@ bool cache_want_lease(struct cache *c, uint64_t ino)
     e->is_wanted = true;
     if (c->epoch.state == EPOCH_NONE) cache__epoch_step(c);
     if (c->epoch.state != EPOCH_ACTIVE) return c->epoch.state != EPOCH_NONE;
-    if (e->held == KV_LEASE_NONE && cache__ask(c, e, KV_LEASE_SHARED)) cache__tick_by(c, 0);
+    if (e->held < KV_LEASE_ATTR && cache__ask(c, e, KV_LEASE_SHARED)) cache__tick_by(c, 0);
     return e->level == KV_LEASE_NONE ? e->demand.asking : !cache__valid_at(c, c->now);
 }
 

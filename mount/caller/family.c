@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "mount/caller/proc.h"
+#include "mount/caller/thread.h"
 #include "util/listing.h"
 #include "util/now.h"
 #include "util/proc_stat.h"
@@ -24,6 +25,14 @@ bool family__describe(pid_t thread, struct family_member *out)
     *out = (struct family_member){status.process, status.parent, status.own_id,
                                   hash64(0, status.name, strlen(status.name))};
     return true;
+}
+
+bool family__descends_from(pid_t thread, pid_t ancestor)
+{
+    const pid_t process = thread__process(ancestor);
+    while (thread && thread != process)
+        if (!thread__find_above(thread, &thread)) return false;
+    return thread != 0;
 }
 
 static void add_children(const char *path, struct buf *out)

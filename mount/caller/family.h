@@ -14,6 +14,8 @@ struct family_member {
 
 /* Returns false if the thread has ended, even if it is still a zombie, or is unseen. */
 bool family__describe(pid_t thread, struct family_member *out);
+/* Whether the thread belongs to the same process as `ancestor`, which is a thread too, or to a descendant of that. */
+bool family__descends_from(pid_t thread, pid_t ancestor);
 /* Appends the u32 ids of the children of all its threads. */
 void family__children(pid_t process, struct buf *out);
 /* Returns the seconds since the machine has booted, rounded down. */

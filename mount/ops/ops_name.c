@@ -33,11 +33,11 @@ static void finish_target(struct request *r, const struct kv_reply *reply)
     mount__order_entry(r, &r->attr);
 }
 
-/* The kernel must not remember an absence, which ends with a volume's first snapshot. A leader of 0.12.0 says ESTALE. */
+/* The kernel must not remember an absence, which ends with a volume's first snapshot. */
 static void finish_snapshots(struct request *r, const struct kv_reply *reply)
 {
     const uint64_t dir = load_u64(r->dentry[0].p);
-    if (dir != r->m->root.ino && (reply->status == -ENOENT || reply->status == -ESTALE || reply->status == -EACCES))
+    if (dir != r->m->root.ino && (reply->status == -ENOENT || reply->status == -EACCES))
         return mount__reply_err(r, -ENOENT);
     r->call.op = (struct kv_op){.code = KV_LOOKUP, .ino = dir};
     finish_entry(r, reply);
@@ -261,7 +261,7 @@ static void reply_removed(struct request *r)
     mount__links_after_removal(r);
     const uint64_t removed = move_dentries(r);
     mount__journal_removed(r->m, removed);
-    mount__pid_file_removed(r->m, removed);
+    mount__pid_file_moved(r, removed);
     mount__owed_after_removal(r->m, mount__node_find(r->m, removed));
     mount__reply_err(r, 0);
 }

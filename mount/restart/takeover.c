@@ -5,6 +5,7 @@
  *
  * After a crash, requests in flight fail, because resending them needs Linux 6.9 and a journal. However, the kernel
  * copies the start of each request into the ledger, so a crash cannot lose a close. */
+#include "mount/cache/programs.h"
 #include "mount/caller/program.h"
 #include "mount/exclusive.h"
 #include "mount/former_holders.h"
@@ -158,6 +159,11 @@ static void restore_slots(struct mount *m)
     for (uint32_t i = 0; i < l->count; i++)
         if (l->slots[i].kind == SLOT_FORMER_HOLDER || l->slots[i].kind == SLOT_OPENER)
             mount__holders_restore(m, mount__slot_id(l, i));
+    list_for_each(link, &m->handles)
+    {
+        const struct handle *h = container_of(link, struct handle, link);
+        if (mount__handle_executes(m, h)) cache_program_begins(m->cache, h->node->ino);
+    }
 }
 
 /* Locks protect changes, so programs must not go on under them if some changes may be missing. */

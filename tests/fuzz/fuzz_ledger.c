@@ -88,7 +88,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 /* The seeds come from a mount with a slot of each kind. */
 void fuzz_seeds(void (*emit)(struct slice seed))
 {
-    enum { SLOTS = 16 };
+    enum { SLOTS = 20 };
     struct mount m;
     struct buf seed = {0};
     start(&m, 0);
@@ -102,6 +102,8 @@ void fuzz_seeds(void (*emit)(struct slice seed))
     mount__slot_new(&m.ledger, (struct slot){.kind = SLOT_OPENER, .target = file}, NULL);
     mount__slot_new(&m.ledger, (struct slot){.kind = SLOT_PID_FILE, .target = 5}, NULL);
     mount__slot_new(&m.ledger, (struct slot){.kind = SLOT_SYNCED, .target = 5}, NULL);
+    mount__slot_new(&m.ledger, (struct slot){.kind = SLOT_WORKER, .target = file}, NULL);
+    mount__slot_new(&m.ledger, (struct slot){.kind = SLOT_PID_DRAFT, .target = 6}, NULL);
     for (uint8_t upgraded = 0; upgraded <= 1; upgraded++) {
         for (unsigned committed = 1; committed <= 2; committed++) {
             put_u8(&seed, SLOTS);

@@ -42,6 +42,9 @@ test('sim-cache-limits',
 test('sim-cache-data',
   executable('test_sim_cache_data', 'test_sim_cache_data.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
   suite: 'unit', timeout: 600)
+test('sim-programs',
+  executable('test_sim_programs', 'test_sim_programs.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
+  suite: 'unit', timeout: 600)
 test('sim-nearby', executable('test_sim_nearby', 'test_sim_nearby.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
   suite: 'unit', timeout: 600)
 test('sim-thrift', executable('test_sim_thrift', 'test_sim_thrift.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),

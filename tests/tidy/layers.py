@@ -46,7 +46,7 @@ PUBLIC = ("admin/backup/undelete/choice.h admin/backup/undelete/mounted.h admin/
           "base/authority.h base/backoff.h base/base64.h base/calendar.h base/contention.h base/disk_advice.h "
           "base/affix.h base/codec.h base/format.h base/hex.h base/json_reader.h base/locality.h base/utf8.h "
           "base/version.h "
-          "mount/cache/kept.h mount/cache/loans.h mount/cache/tenure.h "
+          "mount/cache/kept.h mount/cache/loans.h mount/cache/programs.h mount/cache/tenure.h "
           "mount/cache/readahead.h fs/access.h fs/accounts/account.h fs/accounts/du.h fs/accounts/marks.h "
           "fs/accounts/volume_settings.h "
           "fs/accounts/owners.h fs/data/abandoned.h fs/data/edits.h fs/data/padding.h fs/data/remnant.h "

@@ -11,7 +11,8 @@
 
 #include <stdlib.h>
 
-#define REVIEW_NS (100 * NS_PER_MS)
+#define REVIEW_NS  (100 * NS_PER_MS)
+#define PROGRAM_NS (250 * NS_PER_MS) /* The lease of a program that has just ended is back by then. */
 /* Waiting changes must not trigger the backpressure that would keep holders from returning their leases. */
 #define BLOCKED_BYTES_MAX ((size_t)64 * MIB)
 
@@ -31,11 +32,34 @@ static void review_by(struct kv_server *s, uint64_t at)
     clock_arm(s->clock, &s->review->timer, at);
 }
 
-static bool conflicts(const struct kv__query *q, kv__conflict_fn *report)
+static bool conflicts(const struct kv__query *q, kv__conflict_fn *report, void *ctx)
 {
     struct kv_op awaited;
     bool waits = q->op.code == KV_LEASE_WAIT && kv_op_decode(q->op.data, &awaited) == 0;
-    return kv__conflicts(q->server->store, q->call.session, waits ? &awaited : &q->op, report, q->server);
+    return kv__conflicts(q->server->store, q->call.session, waits ? &awaited : &q->op, report, ctx);
+}
+
+enum obstacle { OBSTACLE_NONE, OBSTACLE_LEASE, OBSTACLE_PROGRAM };
+
+struct recall {
+    const struct kv__query *q;
+    enum obstacle worst;
+};
+
+static void recall_one(void *ctx, const struct kv__conflict *conflict)
+{
+    struct recall *r = ctx;
+    const bool is_alive = kv__leases_recall(r->q->server, conflict) >= r->q->parked_at + PROGRAM_NS;
+    if (r->worst != OBSTACLE_PROGRAM)
+        r->worst = kv__is_program(conflict) && is_alive ? OBSTACLE_PROGRAM : OBSTACLE_LEASE;
+}
+
+/* Recalls the leases that a waiting call needs. */
+static enum obstacle recall_for(const struct kv__query *q)
+{
+    struct recall recall = {.q = q};
+    conflicts(q, recall_one, &recall);
+    return recall.worst;
 }
 
 static bool is_poll(const struct kv__query *q) { return q->op.code == KV_LEASE_POLL || q->op.code == KV_KEPT_POLL; }
@@ -94,7 +118,7 @@ bool kv__blocked_take_query(struct kv__query *q)
         if (kv__leases_poll(q)) return true;
     } else if (q->op.code == KV_LEASE_WAIT && !q->poll_until && clock_now(q->server->clock) < c->applicant.retry_at) {
         q->poll_until = c->applicant.retry_at; /* The change was refused to make way for a RELEASE: see admit.h. */
-    } else if (q->applied || !(awaits_resend(q) || conflicts(q, NULL))) {
+    } else if (q->applied || !(awaits_resend(q) || conflicts(q, NULL, NULL))) {
         if (q->op.code != KV_LEASE_WAIT && q->op.code != KV_KEPT_POLL) return false;
         struct kv_reply reply = {0};
         if (q->op.code == KV_KEPT_POLL)
@@ -165,11 +189,12 @@ static void review_changes(struct kv__conn *c, uint64_t now, struct list *refuse
     list_for_each_safe(link, next, &c->blocked.changes)
     {
         struct kv__query *q = query_of(link);
-        stopped |= conflicts(q, kv__leases_recall);
+        const enum obstacle obstacle = recall_for(q);
+        stopped |= obstacle == OBSTACLE_LEASE;
         stopped = stopped || (q->call.seq != successor && awaits_predecessor(q));
         /* Deletions that have waited for a lease were admitted without regard to each other. */
         if (!stopped && !q->awaits_space) q->awaits_space = kv__memory_needs_releases(c->server, &q->op);
-        int refusal = !stopped && q->awaits_space ? admit_again(q, now) : 0;
+        int refusal = obstacle == OBSTACLE_PROGRAM ? -ETXTBSY : !stopped && q->awaits_space ? admit_again(q, now) : 0;
         stopped = stopped || refusal == KV__ADMIT_WAIT;
         if (stopped) continue;
         successor = q->call.seq + 1;
@@ -187,22 +212,24 @@ static void review_changes(struct kv__conn *c, uint64_t now, struct list *refuse
 
 static bool must_wait(const struct kv__query *q, uint64_t now)
 {
-    if (q->op.code != KV_LEASE_POLL) return conflicts(q, kv__leases_recall) || now < q->poll_until || awaits_resend(q);
+    if (q->op.code != KV_LEASE_POLL) return now < q->poll_until || awaits_resend(q);
     return now < q->poll_until && !kv__leases_have_recalls(q->server, q->op.off);
 }
 
-static void review_queries(struct kv__conn *c, bool polls, uint64_t now, struct list *ready)
+static void review_queries(struct kv__conn *c, bool polls, uint64_t now, struct list *ready, struct list *refused)
 {
     list_for_each_safe(link, next, &c->blocked.queries)
     {
         struct kv__query *q = query_of(link);
         if (polls != (q->op.code == KV_LEASE_POLL)) continue;
-        if (must_wait(q, now)) {
+        const enum obstacle obstacle = polls ? OBSTACLE_NONE : recall_for(q);
+        if (obstacle == OBSTACLE_LEASE || must_wait(q, now)) {
             review_by(c->server, polls || now < q->poll_until ? q->poll_until : now + REVIEW_NS);
             continue;
         }
         c->blocked.nqueries--;
-        list_push_back(ready, &unpark(link)->link);
+        if (obstacle) q->res.reply = (struct kv_reply){.status = -ETXTBSY, .index = c->server->store->local.as_of};
+        list_push_back(obstacle ? refused : ready, &unpark(link)->link);
     }
 }
 
@@ -219,10 +246,11 @@ static void review(struct timer *timer)
     list_for_each(link, &s->conns)
     {
         review_changes(container_of(link, struct kv__conn, link), now, &refused);
-        review_queries(container_of(link, struct kv__conn, link), false, now, &ready);
+        review_queries(container_of(link, struct kv__conn, link), false, now, &ready, &refused);
     }
     /* Polls come last, so that they deliver the recalls of this review. */
-    list_for_each(link, &s->conns) review_queries(container_of(link, struct kv__conn, link), true, now, &ready);
+    list_for_each(link, &s->conns)
+        review_queries(container_of(link, struct kv__conn, link), true, now, &ready, &refused);
     while (!list_empty(&ready)) kv__query_start(query_of(list_pop_front(&ready)));
     while (!list_empty(&refused)) {
         struct kv__query *q = query_of(list_pop_front(&refused));

@@ -242,24 +242,30 @@ static uint64_t last_progress(const struct kv_server *s, const struct holder *h)
 
 void kv__leases_begin_review(struct kv_server *s) { s->leases->reviews++; }
 
-void kv__leases_recall(void *server, const struct kv__conflict *conflict)
+static void await_return(struct kv_server *s, struct holder *h, uint64_t now)
 {
-    struct kv_server *s = server;
-    struct holder *h = find_or_add(s, conflict->session, conflict->epoch);
-    uint64_t now = clock_now(s->clock);
     if (!h->recalled || h->review + 1 < s->leases->reviews) h->recalled = now;
     if (h->review != s->leases->reviews) h->streamed = last_progress(s, h);
     h->review = s->leases->reviews;
+    if (awake_after(s, max_u64(h->recalled, h->streamed)) >= IGNORED_NS) h->fenced = true;
+}
+
+/* The holder of a running program rightly keeps its lease. The recall only makes it poll again at once. */
+uint64_t kv__leases_recall(struct kv_server *s, const struct kv__conflict *conflict)
+{
+    struct holder *h = find_or_add(s, conflict->session, conflict->epoch);
+    uint64_t now = clock_now(s->clock);
+    if (!kv__is_program(conflict)) await_return(s, h, now);
     /* Each review queues the outstanding recalls again, which covers both this limit and lost replies. */
     if (h->recalls.n < RECALL_BYTES_MAX)
         kv_lease_request_encode(&(struct kv_lease_request){.ino = conflict->ino, .level = conflict->keep}, &h->recalls);
-    if (awake_after(s, max_u64(h->recalled, h->streamed)) >= IGNORED_NS) h->fenced = true;
     if (conflict->level != KV_LEASE_EXCLUSIVE) {
         if (awake_after(s, h->renewed) >= SHARED_SILENCE_NS) revoke_up_to(s, h, KV_LEASE_SHARED);
     } else if (awake_after(s, max_u64(h->renewed, h->streamed)) >= EXCLUSIVE_SILENCE_NS &&
                now - h->recalled >= GRACE_NS) {
         revoke_up_to(s, h, KV_LEASE_EXCLUSIVE);
     }
+    return h->renewed;
 }
 
 bool kv__leases_have_recalls(struct kv_server *s, uint64_t epoch)

@@ -32,8 +32,8 @@ uint64_t kv__leases_woke_at(const struct kv_server *s);
 void kv__leases_tick(struct kv_server *s);
 /* Call it before each pass that reports the conflicts of all waiting calls. */
 void kv__leases_begin_review(struct kv_server *s);
-/* A kv__conflict_fn for the server. It queues a recall, and revokes the leases of a holder that has been silent. */
-void kv__leases_recall(void *server, const struct kv__conflict *conflict);
+/* Queues a recall, and revokes the leases of a holder that has been silent. Returns when they were last renewed. */
+uint64_t kv__leases_recall(struct kv_server *s, const struct kv__conflict *conflict);
 bool kv__leases_have_recalls(struct kv_server *s, uint64_t epoch);
 /* Answers a LEASE_POLL, or returns false if it should wait until q->poll_until. */
 bool kv__leases_poll(struct kv__query *q);

@@ -3,10 +3,15 @@
 
 #include "kv/lock/rows.h"
 
+bool kv__must_keep_inode(const struct fs *fs, const struct fs_attr *file)
+{
+    return file->nlink > 1 || kv__file_has_locks(fs->map, file->ino);
+}
+
 static bool must_keep_inode(const struct kv__store *st, struct slice key)
 {
     struct fs_attr file;
-    return fs_walk(&st->fs, key, &file) == 0 && (file.nlink > 1 || kv__file_has_locks(st->map, file.ino));
+    return fs_walk(&st->fs, key, &file) == 0 && kv__must_keep_inode(&st->fs, &file);
 }
 
 int kv__store_value(struct kv__store *st, const struct fs_ctx *ctx, const struct kv_step *step, struct fs_loc loc,

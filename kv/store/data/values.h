@@ -11,5 +11,7 @@
  * one with several names, which must keep showing the same contents. */
 int kv__store_value(struct kv__store *st, const struct fs_ctx *ctx, const struct kv_step *step, struct fs_loc loc,
                     struct fs_attr *out);
+/* Whether a SET overwrites this file. */
+bool kv__must_keep_inode(const struct fs *fs, const struct fs_attr *file);
 
 #endif

@@ -6,6 +6,7 @@
 #include <limits.h>
 #include <sys/stat.h>
 
+#include "kv/store/data/values.h"
 #include "kv/store/snapshots/old_access.h"
 
 #define STREAMED_RESERVATION_MAX ((uint64_t)1 * MIB)
@@ -46,12 +47,21 @@ static uint64_t use_path(const struct walk *w, struct slice key, uint64_t *dir)
     return 0;
 }
 
+/* Whether the operation takes the name from this regular file, and leaves its contents alone. */
+static bool displaces(const struct fs *fs, enum kv_code code, uint64_t file)
+{
+    struct fs_attr attr;
+    if ((code != KV_DELETE && !kv_may_replace(code)) || fs_getattr(fs, file, &attr) || !S_ISREG(attr.mode))
+        return false;
+    return code != KV_SET || !kv__must_keep_inode(fs, &attr);
+}
+
 /* `steps` is the number of steps that run together. Any of them may help to empty a directory. */
 static void use_key(const struct walk *w, enum kv_code code, struct slice key, unsigned steps)
 {
     uint64_t dir;
     uint64_t file = use_path(w, key, &dir);
-    use(w, file, code == KV_GET ? KV_ACCESS_READ : KV_ACCESS_WRITE);
+    use(w, file, code == KV_GET ? KV_ACCESS_READ : displaces(w->fs, code, file) ? KV_ACCESS_MOVE : KV_ACCESS_WRITE);
     if (code == KV_GET || (code != KV_DELETE && !kv_may_replace(code) && file)) return;
     use(w, dir, KV_ACCESS_WRITE);
     for (size_t depth = 0; code == KV_DELETE && depth < key.n; depth++) {

@@ -6,6 +6,7 @@
 #include "base/affix.h"
 #include "fs/keys/reach.h"
 #include "kv/exclusive.h"
+#include "kv/proto/file_effect.h"
 #include "kv/store/entries/entries.h"
 #include "kv/store/locks/exclusive.h"
 #include "kv/store/space/volumes.h"
@@ -15,6 +16,7 @@
 
 struct search {
     const struct kv__store *st;
+    const struct kv_op *op;
     uint64_t session;
     kv__conflict_fn *report;
     void *ctx;
@@ -24,6 +26,46 @@ struct search {
     bool returns_index;    /* The request is an ENTRY_READ. */
 };
 
+bool kv__may_run(const struct kv__store *st, const struct fs_attr *attr)
+{
+    return st->level >= LEVEL_0_14 && S_ISREG(attr->mode);
+}
+
+/* A resumed stream can do anything to its files. */
+static bool changes_contents(const struct kv_op *op, enum kv_access access)
+{
+    const struct kv_file_effect effect = kv_file_effect_of(op);
+    if (effect.ino) return effect.contents;
+    return op->code == KV_LEASE_RESUME || (access == KV_ACCESS_WRITE && op->code != KV_LINK);
+}
+
+struct file_change {
+    struct search *search;
+    bool overwrites;
+};
+
+static void check_file_lease(void *ctx, const struct kv__conflict *lease)
+{
+    const struct file_change *change = ctx;
+    struct search *s = change->search;
+    struct kv__conflict conflict = *lease;
+    if (lease->level == KV_LEASE_NAME && !change->overwrites) return;
+    conflict.keep = KV_LEASE_NAME;
+    s->found = true;
+    if (s->report) s->report(s->ctx, &conflict);
+}
+
+/* Returns false unless the inode is a file that another session may be running. */
+static bool check_file_change(struct search *s, uint64_t ino, enum kv_access access)
+{
+    struct fs_attr attr;
+    if (access < KV_ACCESS_WRITE || !kv__leased_above(s->st->map, ino, s->session, KV_LEASE_NONE, NULL, NULL) ||
+        fs_getattr(&s->st->fs, ino, &attr) || !kv__may_run(s->st, &attr))
+        return false;
+    struct file_change change = {s, changes_contents(s->op, access)};
+    return kv__leased_above(s->st->map, ino, s->session, KV_LEASE_NONE, check_file_lease, &change);
+}
+
 static void check_inode(void *ctx, uint64_t ino, enum kv_access access)
 {
     static const enum kv_lease compatible[] = {
@@ -31,6 +73,7 @@ static void check_inode(void *ctx, uint64_t ino, enum kv_access access)
         [KV_ACCESS_RIGHTS] = KV_LEASE_NONE, [KV_ACCESS_MOVE] = KV_LEASE_NONE,
     };
     struct search *s = ctx;
+    if (check_file_change(s, ino, access)) return;
     if (access == KV_ACCESS_RIGHTS && s->st->level < LEVEL_0_11) access = KV_ACCESS_WRITE;
     s->found |= kv__leased_above(s->st->map, ino, s->session, compatible[access], s->report, s->ctx);
 }
@@ -200,7 +243,7 @@ static void check_volume(struct search *s, uint64_t volume)
 bool kv__conflicts(const struct kv__store *st, uint64_t session, const struct kv_op *op, kv__conflict_fn *report,
                    void *ctx)
 {
-    struct search s = {.st = st, .session = session, .report = report, .ctx = ctx};
+    struct search s = {.st = st, .op = op, .session = session, .report = report, .ctx = ctx};
     if (!st->leases.present || (!kv_is_change(op->code) && st->leases.writers == 0)) return false;
     s.returns_index = op->code == KV_ENTRY_READ;
     bool has_entries = st->level >= LEVEL_0_9 && (op->code == KV_ENTRY_READ || kv__changes_entries(op->code));

@@ -5,6 +5,11 @@
 #include "kv/store/leases/lease_table.h"
 #include "kv/store/store.h"
 
+/* Whether KV_LEASE_NAME on this inode means that its holder runs the file as a program (mount/cache/programs.h). */
+bool kv__may_run(const struct kv__store *st, const struct fs_attr *attr);
+/* Such a lease is not returned, so its conflict has the same `level` and `keep`. */
+static inline bool kv__is_program(const struct kv__conflict *conflict) { return conflict->level == conflict->keep; }
+
 /* Whether any lease conflicts with `op` of `session`. Reports each one unless `report` is NULL. */
 bool kv__conflicts(const struct kv__store *st, uint64_t session, const struct kv_op *op, kv__conflict_fn *report,
                    void *ctx);

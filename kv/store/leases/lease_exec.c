@@ -140,7 +140,8 @@ static enum kv_lease grantable(const struct run *r, const struct kv_lease_reques
         allowed->entries -= attr.size;
     }
     bool exclusive = request->level == KV_LEASE_EXCLUSIVE && may_write_back(r, request->ino);
-    return exclusive && !others_hold_more(r, request->ino, allowed->beside) ? KV_LEASE_EXCLUSIVE : KV_LEASE_SHARED;
+    const enum kv_lease beside = kv__may_run(r->st, &attr) ? KV_LEASE_NONE : allowed->beside;
+    return exclusive && !others_hold_more(r, request->ino, beside) ? KV_LEASE_EXCLUSIVE : KV_LEASE_SHARED;
 }
 
 static int acquire(struct run *r, const struct kv_op *op, struct kv_reply *reply)

@@ -72,21 +72,44 @@ for creation in '(set -C; echo $$ >a/pid); :' 'set -C; printf "%10d\n" $$ >a/pid
 done
 
 say "a worker that outlives its killed server keeps the file, but another program does not"
-serve pid sh -c 'set -C; echo $$ >a/pid; sleep 600 >a/output & echo $! >program
-    (exec 3>a/table; touch working; until [ -e finished ]; do sleep 0.1; done) & wait'
-until_ok 10 test -e working -a -e a/output
+serve pid bash -c 'set -C; echo $$ >a/pid; sleep 600 >a/output & echo $! >program
+    (exec 3>a/table; echo $BASHPID >working; until [ -e finished ]; do sleep 0.1; done) & wait'
+until_ok 10 test -s working -a -e a/output
+q mount --upgrade a
 stop
 is_kept pid
-q mount --upgrade a
+names_worker() { [ "$(pid_locks)" = "[[\"pid\",$(<working),$(stat -c %i a/pid)]]" ]; }
+until_ok 5 names_worker
+sync a
+crash a
 is_kept pid
+names_worker || die "the list has $(pid_locks)"
+
+say "that worker does not keep the file of another server"
+serve other.pid sh -c 'set -C; echo $$ >a/other.pid; exec sleep 600'
+stop
+until_ok 5 rm "$M/other.pid"
 touch finished
 until_ok 5 rm "$M/pid"
 kill "$(<program)"
 
-say "other files take no lock"
-serve last sh -c 'echo $$ >a/plain; cp a/plain a/copy; set -C; echo 1$$ >a/number; echo $$x >a/word; echo . >a/last; exec sleep 600'
+say "a small id counts once the file gets a fitting name, even after a crash of the mount"
+serve draft unshare --pid --fork --kill-child sh -c 'set -C; echo $$ >a/draft
+    until [ -e publish ]; do sleep 0.1; done; mv a/draft a/pid; exec sleep 600'
 none_left || die "the list has $(pid_locks)"
-rm "$M"/{plain,copy,number,word}
+sync a
+crash a
+touch publish
+until_ok 10 test -e "$M/pid"
+is_kept pid
+stop
+until_ok 5 rm "$M/pid"
+
+say "other files take no lock"
+serve last sh -c 'echo $$ >a/plain; cp a/plain a/copy; set -C; echo 1$$ >a/number; echo $$x >a/word
+    printf "$$\n%600s" . >a/long.pid; echo . >a/last; exec sleep 600'
+none_left || die "the list has $(pid_locks)"
+rm "$M"/{plain,copy,number,word,long.pid}
 stop
 
 say "a process whose new file another mount has removed does not believe that it has one"

@@ -13,6 +13,10 @@ mkdir point
 ln -s "$OLD" quorumfs
 cc -shared -o preloaded.so -xc /dev/null
 LD_PRELOAD=$WORK/preloaded.so QFS=$WORK/quorumfs mount_at --pidfile point.pid "$D" point
+bash -c 'set -C; echo $$ >point/old.pid
+    (exec 3>point/table; sync point; touch working; until [ -e finished ]; do sleep 0.1; done) & wait' &
+old_server=$!
+until_ok 10 test -e working
 exec 5>point/file
 flock 5
 echo before >&5
@@ -34,9 +38,16 @@ echo restarted >&5
 exec 5>&-
 expect 0 '^before upgraded restarted$' xargs -a "$M/file"
 
+say "a worker that the previous release has recorded inherits the lock of its server"
+kill -9 $old_server
+exits_with 137 $old_server
+expect 1 busy rm "$M/old.pid"
+touch finished
+until_ok 10 rm "$M/old.pid"
+
 say "an older mount keeps working, and its refusal names the next step"
 ledger=$(find "/proc/$(<point.pid)/fd" -lname '/memfd:quorumfs-ledger*' -print -quit)
-python3 -c 'import os, struct, sys; os.pwrite(os.open(sys.argv[1], os.O_WRONLY), struct.pack("I", 7), 8)' "$ledger"
+python3 -c 'import os, struct, sys; os.pwrite(os.open(sys.argv[1], os.O_WRONLY), struct.pack("I", 8), 8)' "$ledger"
 expect 1 'before 0.13.0 serves it; unmount it and mount it again' q mount --upgrade point
 expect 0 '^before$' cat point/file
 umount point

@@ -136,7 +136,7 @@ static void query(struct standin *s, const struct kv_op *op, struct buf *out)
 {
     struct kv__result res = {0};
     struct kv_statfs disk = {.total = 1u << 30, .avail = 1u << 29};
-    kv__query(s->store, op, &disk, &res);
+    if (op->code != KV_LEASE_WAIT) kv__query(s->store, op, &disk, &res); /* Nobody has a lease. */
     for (uint32_t i = 0; i < res.npieces; i++) {
         const struct kv__piece *p = &res.pieces[i];
         memcpy(res.data.p + p->at, s->log[p->index - 1].p + p->off, p->plain);
@@ -371,13 +371,15 @@ static void *loop(void *arg)
     struct standin *s = arg;
     pthread_mutex_lock(&s->lock);
     while (!s->stop) {
-        struct pollfd fds[2 * PARTIES + 1] = {{.fd = s->wake, .events = POLLIN}};
-        unsigned who[2 * PARTIES + 1], n = 1;
+        struct pollfd fds[3 * PARTIES + 1] = {{.fd = s->wake, .events = POLLIN}};
+        unsigned who[3 * PARTIES + 1], n = 1;
         run_timers(s);
         for (unsigned i = 0; i < s->nparties; i++) {
             if (!s->parties[i].mount || s->parties[i].gone) continue;
             who[n] = i;
             fds[n++] = (struct pollfd){.fd = mount_event_fd(s->parties[i].mount), .events = POLLIN};
+            who[n] = i;
+            fds[n++] = (struct pollfd){.fd = mount_exit_fd(s->parties[i].mount), .events = POLLIN};
             who[n] = i;
             fds[n++] = (struct pollfd){.fd = mount_fd(s->parties[i].mount), .events = POLLIN};
         }
@@ -390,6 +392,7 @@ static void *loop(void *arg)
         s->now = real_now();
         for (unsigned i = 1; i < n; i++) {
             struct party *p = &s->parties[who[i]];
+            if (fds[i].revents && p->mount) mount_note_exits(p->mount);
             if (fds[i].revents && p->mount && !mount_ready(p->mount)) p->gone = true;
         }
         pthread_cond_broadcast(&s->changed);
