@@ -34,6 +34,13 @@ token=$(q token create -C "$C" --standby)
 expect 1 "already belongs to a cluster" q init --dir "$C" --standby "$token"
 expect 1 "on the other cluster" q standby follow -C "$C" "$token"
 expect 1 "has no standby" q standby sync -C "$C"
+expect 2 "stdin holds no token" vault init --standby </dev/null
+
+say "a token that is given as an argument leaves the process list"
+"$QFS" standby follow -C "unix:$WORK/absent" "$token" 2>/dev/null &
+until_ok 10 grep -qazxE 'x{20,}' "/proc/$!/cmdline"
+refute grep -qaF "$token" "/proc/$!/cmdline"
+kill $!
 
 say "the first copy is exact, and the command can be repeated"
 for dash in '' -; do vault init --standby $dash --via $GATEWAY --address "$(addr 7)" <<<"$token"; done
