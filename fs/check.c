@@ -12,6 +12,7 @@
 #include "fs/data/extent.h"
 #include "fs/snapshots/hidden.h"
 #include "fs/snapshots/history.h"
+#include "fs/snapshots/last_rights.h"
 #include "fs/data/parity_mark.h"
 #include "fs/data/payload.h"
 #include "fs/data/remnant.h"
@@ -248,6 +249,7 @@ static int check_saved(struct checker *c, const struct omap_iter *it)
     struct fs_snapshot_totals totals = fs_snapshot_totals(c->fs);
     if (!fs__saved_row(it, &row) || row.id > totals.last_id) return wrong(c, "a saved row is unreadable");
     if (totals.count == 0 && !totals.sweeping) return wrong(c, "a saved row belongs to no snapshot");
+    if (row.key.p[0] == ROW_NAME && !fs__last_rights_are_valid(row.value)) return wrong(c, "the last permissions of a file are unreadable");
     if (row.key.p[0] != ROW_EXTENT || !row.present) return 0;
     if (fs__extent_decode(row.key, row.value, &e)) return wrong(c, "a saved extent is invalid");
     count_reference(c, &e, REFERENCE_SAVED);

@@ -57,6 +57,8 @@ fs_sources = files(
   'snapshots/follow.c',
   'snapshots/hidden.c',
   'snapshots/history.c',
+  'snapshots/last_rights.c',
+  'snapshots/last_rights_row.c',
   'snapshots/omitted.c',
   'snapshots/pinned.c',
   'snapshots/record.c',

@@ -18,7 +18,10 @@ struct listing listing_open(int at, const char *path, int flags)
 
 void listing_close(struct listing *l)
 {
-    if (l->stream) closedir(l->stream);
+    if (l->stream)
+        closedir(l->stream);
+    else if (l->err && l->fd >= 0)
+        close(l->fd);
 }
 
 bool listing_next(struct listing *l)

@@ -7,7 +7,6 @@
 
 #include "admin/client/identities/identity.h"
 #include "admin/client/volumes.h"
-#include "kv/proto/unscheduled.h"
 #include "util/text.h"
 
 enum { TIMEOUT_MS = 5000 };
@@ -32,7 +31,7 @@ static int fetch_volumes(struct volumes *v, struct buf *entries, uint64_t *own)
 
 static void warn(struct volumes *v, const char *snapshot, const char *subdir)
 {
-    struct buf entries = {0}, omitted = {0};
+    struct buf entries = {0};
     struct kv_reply root = {0};
     struct kv_volume entry;
     uint64_t own = 0;
@@ -44,20 +43,16 @@ static void warn(struct volumes *v, const char *snapshot, const char *subdir)
         .code = KV_LOOKUP, .ino = (own ? own : FS_ROOT_INO) | FS_TAG_LIST, .name = slice_str(snapshot)};
     if (!err) err = cli_call(&v->client, &find, v->timeout_ms, &root, NULL);
     const uint64_t tag = fs_tag_of(root.attr.ino);
-    if (!err) err = volumes_fetch_unscheduled(v, own, tag, &omitted);
     for (struct reader in = reader_of(buf_slice(&entries)); !err && kv_volume_next(&in, &entry);) {
         const struct fs_volume *volume = &entry.volume;
         const struct kv_op existed = {.code = KV_GETATTR, .ino = volume->id | tag};
-        if (!volume->no_snapshots && !kv_unscheduled_has(buf_slice(&omitted), volume->id)) continue;
-        if (!volume->used.files || !overlaps(entry.key, subdir)) continue;
+        if (!volume->no_snapshots || !volume->used.files || !overlaps(entry.key, subdir)) continue;
         if (cli_call(&v->client, &existed, v->timeout_ms, NULL, NULL) == -ENOENT) continue;
-        notice("warning: the volume /%s has files, but is empty in this snapshot because of %s",
-               text_show(entry.key).text,
-               volume->no_snapshots ? "--no-snapshots; `quorumfs backup` saves it"
-                                    : "--no-scheduled-snapshots; a snapshot from `quorumfs snapshot create` has it");
+        notice("warning: the volume /%s has files, but is empty in this snapshot because of --no-snapshots; "
+               "`quorumfs backup` saves it",
+               text_show(entry.key).text);
     }
     buf_free(&entries);
-    buf_free(&omitted);
 }
 
 /* A child asks the cluster, because libuv keeps global descriptors that daemonize() would close. */

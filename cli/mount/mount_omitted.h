@@ -1,4 +1,4 @@
-/* mount_omitted.h - warns that the mount of a snapshot lacks the files of some volumes. */
+/* mount_omitted.h - warns that the mount of a snapshot lacks the files of volumes with --no-snapshots. */
 #ifndef QFS_CLI_MOUNT_OMITTED_H
 #define QFS_CLI_MOUNT_OMITTED_H
 

@@ -8,6 +8,7 @@
 #include "fs/accounts/quota.h"
 #include "fs/session.h"
 #include "fs/keys/stamp.h"
+#include "fs/snapshots/last_rights.h"
 
 struct move {
     struct inode dirs[2], *from, *to;
@@ -115,6 +116,8 @@ static void store_dirs(const struct move *m, struct fs *fs, const struct fs_ctx 
 
 static void apply_exchange(struct move *m, struct fs *fs, const struct fs_ctx *ctx)
 {
+    fs__last_rights_keep(fs, (struct fs_departure){m->from->a.ino, m->name, m->source.a.ino, m->to->a.ino});
+    fs__last_rights_keep(fs, (struct fs_departure){m->to->a.ino, m->to_name, m->target.a.ino, m->from->a.ino});
     fs__dirent_put(fs->map, m->from->a.ino, m->name, &m->target, fs__stamp_for_move(fs, &m->target));
     fs__dirent_put(fs->map, m->to->a.ino, m->to_name, &m->source, fs__stamp_for_move(fs, &m->source));
     if (m->from != m->to) {
@@ -138,10 +141,12 @@ static int apply_move(struct move *m, struct fs *fs, const struct fs_ctx *ctx, b
             fs__unname_free(&u);
             return err;
         }
+        fs__last_rights_keep(fs, (struct fs_departure){m->to->a.ino, m->to_name, m->target.a.ino, 0});
         fs__dir_lose(m->to, &m->target);
         fs__unname_apply(&u, fs, ctx, held);
         fs__unname_free(&u);
     }
+    fs__last_rights_keep(fs, (struct fs_departure){m->from->a.ino, m->name, m->source.a.ino, m->to->a.ino});
     fs__dirent_del(fs->map, m->from->a.ino, m->name);
     fs__dirent_put(fs->map, m->to->a.ino, m->to_name, &m->source, fs__stamp_for_move(fs, &m->source));
     if (target_stays) fs__name_moved(fs->map, m->target.a.ino, m->to->a.ino, 0);

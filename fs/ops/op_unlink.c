@@ -4,6 +4,7 @@
 #include "fs/accounts/quota.h"
 #include "fs/ops/remove.h"
 #include "fs/keys/stamp.h"
+#include "fs/snapshots/last_rights.h"
 
 int fs__remove(struct fs *fs, const struct fs_ctx *ctx, struct inode *dir, struct slice name, struct inode *child,
                bool held)
@@ -14,6 +15,7 @@ int fs__remove(struct fs *fs, const struct fs_ctx *ctx, struct inode *dir, struc
     if (err) return err;
     err = fs__unname_init(&u, fs, ctx, held, child);
     if (!err) {
+        fs__last_rights_keep(fs, (struct fs_departure){dir->a.ino, name, child->a.ino, 0});
         fs__dirent_del(fs->map, dir->a.ino, name);
         if (fs__has_further_names(child)) fs__name_moved(fs->map, child->a.ino, dir->a.ino, 0);
         fs__dir_lose(dir, child);

@@ -9,6 +9,7 @@
 #include "fs/snapshots/delta_walk.h"
 #include "fs/dirent.h"
 #include "fs/snapshots/history.h"
+#include "fs/snapshots/last_rights.h"
 
 enum {
     PAGE_BYTES = 128 * KIB,
@@ -357,6 +358,10 @@ bool fs_delta_view_open(struct fs_view *view, const struct fs *fs, uint64_t id, 
 static int fill_page(struct walk *w)
 {
     struct fs_delta *delta = w->delta;
+    if (delta->style == FS_DELTA_LAST_RIGHTS) {
+        fs__last_rights_page(w->fs, delta, &w->records);
+        return 0;
+    }
     w->donors = delta->donors ? fs__donors_find(delta) : NULL;
     if (w->donors && !fs__donors_build(w->donors, w->fs)) return -EAGAIN;
     while (!must_stop(w) && delta->at.ino < FS_INO_END) advance_inode(w);

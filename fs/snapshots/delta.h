@@ -60,6 +60,8 @@ enum fs_record_kind {
     FS_RECORD_PACKED, /* as FS_RECORD_DATA, but its blocks travel; value: fs_pack_encode() */
     /* From LEVEL_0_13, and only in an import: */
     FS_RECORD_PARITY, /* The volume `ino` has parity, unless it exists already. This precedes a comparison. */
+    /* From LEVEL_0_14, and only before the other records of a transfer: */
+    FS_RECORD_LAST_RIGHTS, /* name, value: see fs/snapshots/last_rights.h */
     FS_RECORD_KINDS,
 };
 
@@ -100,6 +102,8 @@ enum fs_delta_style {
     FS_DELTA_LISTING,
     /* All data is shared with `to`, as the base. The result depends only on replicated state. */
     FS_DELTA_REWIND,
+    /* Only the FS_RECORD_LAST_RIGHTS that have been kept since `from`. */
+    FS_DELTA_LAST_RIGHTS,
 };
 #define FS_DELTA_LISTED_MAX (4 * FS_DELTA_DATA_MAX)
 

@@ -10,6 +10,7 @@
 #include "fs/dirent.h"
 #include "fs/snapshots/hidden.h"
 #include "fs/snapshots/history.h"
+#include "fs/snapshots/last_rights.h"
 #include "fs/accounts/quota.h"
 #include "fs/session.h"
 #include "fs/keys/stamp.h"
@@ -122,14 +123,24 @@ static int remove_entry(struct fs *fs, struct inode *dir, struct slice name)
     return 0;
 }
 
-static void remove_entries(struct fs *fs, struct inode *dir)
+/* Call this before the entry is removed or replaced. A rewind removes nothing that a user has closed. */
+static void keep_last_rights(const struct importer *im, const struct inode *dir, struct slice name)
 {
+    struct dirent entry;
+    if (!im->page->rewinds && fs__dirent_get(im->fs->map, dir->a.ino, name, &entry) == 0)
+        fs__last_rights_keep_imported(im->fs, im->page->base, (struct fs_departure){dir->a.ino, name, entry.ino, 0});
+}
+
+static void remove_entries(const struct importer *im, struct inode *dir)
+{
+    struct fs *fs = im->fs;
     uint8_t name[KEY_MAX];
     for (struct omap_iter it; fs__seek_rows(&it, fs->map, ROW_ENTRY, dir->a.ino);) {
         struct slice stored = fs__key_tail(omap_iter_key(&it));
         struct dirent entry;
         bool is_readable = fs__dirent_decode(omap_iter_value(&it), &entry) == 0;
         memcpy(name, stored.p, stored.n);
+        if (stored.n <= FS_NAME_MAX) keep_last_rights(im, dir, slice_of(name, stored.n));
         fs__dirent_del(fs->map, dir->a.ino, slice_of(name, stored.n));
         if (is_readable) fs__name_moved(fs->map, entry.ino, dir->a.ino, 0);
     }
@@ -178,12 +189,13 @@ static int free_inode(struct fs *fs, struct inode *n)
 }
 
 /* A former source can have files in a volume without snapshots. No delta names them. */
-static void free_hidden_files(struct fs *fs, uint64_t volume)
+static void free_hidden_files(const struct importer *im, uint64_t volume)
 {
+    struct fs *fs = im->fs;
     struct inode n;
     for (uint64_t ino = fs_next_inode(fs, 0); ino; ino = fs_next_inode(fs, ino + 1)) {
         if (fs__inode_get(fs->map, ino, &n) || n.volume != volume || ino == volume) continue;
-        if (fs__is_dir(&n)) remove_entries(fs, &n);
+        if (fs__is_dir(&n)) remove_entries(im, &n);
         free_inode(fs, &n);
     }
 }
@@ -193,8 +205,8 @@ static int remove_contents(struct importer *im, struct inode *n)
 {
     struct key k;
     if (fs__is_regular(n)) return import_range(im, n, &(struct fs_record){.kind = FS_RECORD_HOLE, .len = FS_SIZE_MAX});
-    if (n->a.size && fs__volume_excluded(im->fs->map, n->volume)) free_hidden_files(im->fs, n->volume);
-    if (fs__is_dir(n)) remove_entries(im->fs, n);
+    if (n->a.size && fs__volume_excluded(im->fs->map, n->volume)) free_hidden_files(im, n->volume);
+    if (fs__is_dir(n)) remove_entries(im, n);
     omap_del(im->fs->map, fs__key_id(&k, ROW_TARGET, n->a.ino));
     return 0;
 }
@@ -425,6 +437,7 @@ static int import_record(struct importer *im, const struct fs_record *record)
     if (record->kind > FS_RECORD_VOLUME && fs->level < LEVEL_0_7) return -EINVAL;
     if (record->kind == FS_RECORD_PACKED && fs->level < LEVEL_0_9) return -EINVAL;
     if (record->kind == FS_RECORD_PARITY) return announce_parity(fs, record->ino);
+    if (record->kind == FS_RECORD_LAST_RIGHTS) return fs__last_rights_import(fs, record);
     int err = fs__inode_get(fs->map, record->ino, &n);
     if (err && err != -ENOENT) return err;
     /* Any inode can name a hidden one as its volume, and a rewind then lists that volume. */
@@ -445,6 +458,7 @@ static int import_record(struct importer *im, const struct fs_record *record)
         break;
     case FS_RECORD_ENTRY:
     case FS_RECORD_NO_ENTRY:
+        if (!err) keep_last_rights(im, &n, record->name);
         if (!err && record->kind == FS_RECORD_ENTRY) err = include_volume(fs, &n);
         if (!err) err = import_entry(fs, &n, record);
         break;

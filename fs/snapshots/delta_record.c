@@ -94,6 +94,7 @@ static const struct layout {
     [FS_RECORD_MISSING] = {FS_PART_RANGES, .len_max = FS_DELTA_DATA_MAX},
     [FS_RECORD_PACKED] = {FS_PART_RANGES, .value = true, .len_max = FS_DELTA_DATA_MAX},
     [FS_RECORD_PARITY] = {FS_PART_INODE},
+    [FS_RECORD_LAST_RIGHTS] = {FS_PART_INODE, .name = true, .value = true},
 };
 
 void fs_record_encode(const struct fs_record *record, struct buf *out)

@@ -7,8 +7,10 @@
 #include "fs/snapshots/history.h"
 
 #include "fs/data/extent.h"
+#include "fs/dirent.h"
 #include "fs/snapshots/hidden.h"
 #include "fs/data/payload.h"
+#include "fs/snapshots/last_rights.h"
 #include "fs/snapshots/omitted.h"
 
 /* A saved key ends with a zero byte and a big-endian id. Names contain no zero byte, so saved keys keep their order. */
@@ -22,7 +24,12 @@ bool fs__history_covers(struct slice key)
     return key.n && key.n <= KEY_MAX && memchr(kinds, key.p[0], sizeof kinds) && fs__key_has_id(key);
 }
 
-static bool is_volume_record(struct slice key) { return key.p[0] == ROW_VOLUME && fs__key_is_id(key); }
+/* No view shows these rows. */
+static bool is_record(struct slice key)
+{
+    if (key.p[0] == ROW_NAME) return fs__key_has_id(key) && fs__name_check(fs__key_tail(key)) == 0;
+    return key.p[0] == ROW_VOLUME && fs__key_is_id(key);
+}
 
 struct slice fs__saved_key(struct saved_key *k, struct slice key, uint32_t id)
 {
@@ -47,7 +54,7 @@ bool fs__saved_row(const struct omap_iter *it, struct saved_row *out)
                               .volume = flags & SAVED_VOLUME ? load_u64(value.p + 1) : 0,
                               .id = __builtin_bswap32(load_u32(key.p + key.n - ID_BYTES)),
                               .present = flags & SAVED_PRESENT};
-    return fs__history_covers(out->key) || is_volume_record(out->key);
+    return fs__history_covers(out->key) || is_record(out->key);
 }
 
 bool fs__saved_find(const struct omap *map, struct slice key, uint32_t id, struct saved_row *out)
@@ -103,7 +110,7 @@ void fs__saved_put(struct omap *map, struct slice key, uint32_t id, const struct
 
 void fs__saved_add(struct omap *map, struct slice key, uint32_t id, struct slice value)
 {
-    check(is_volume_record(key));
+    check(is_record(key));
     put_saved(map, key, id, 0, &value);
 }
 
@@ -165,6 +172,7 @@ static bool is_needed(const struct fs *fs, const struct omap_iter *it, const str
     struct saved_row other;
     struct fs_snapshot snapshot;
     struct slice current;
+    if (row->key.p[0] == ROW_NAME) return fs__last_rights_are_needed(fs, row->value);
     if (!fs__snapshot_showing(fs, row->id, row->volume, &snapshot)) return false;
     if (fs__key_get_id(row->key) >= snapshot.next_ino) return false;
     omap_prev(&back);

@@ -53,7 +53,7 @@ bool fs__saved_row(const struct omap_iter *it, struct saved_row *out);
 bool fs__saved_find(const struct omap *map, struct slice key, uint32_t id, struct saved_row *out);
 /* Replaces the value of a saved row without changing any reference. */
 void fs__saved_put(struct omap *map, struct slice key, uint32_t id, const struct slice *value);
-/* Saves a value for the key of a deleted volume, which no view shows (fs/accounts/volume_settings.h). */
+/* Saves a value that no view shows: see fs/accounts/volume_settings.h and last_rights.h. */
 void fs__saved_add(struct omap *map, struct slice key, uint32_t id, struct slice value);
 /* Loads an inode as it is in that snapshot. Returns false if it is missing. */
 struct inode;

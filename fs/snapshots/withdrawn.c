@@ -1,10 +1,13 @@
 /* withdrawn.c - see withdrawn.h. */
 #include "fs/snapshots/withdrawn.h"
 
+#include <linux/posix_acl.h>
+#include <linux/posix_acl_xattr.h>
 #include <sys/stat.h>
 
 #include "fs/access.h"
 #include "fs/accounts/account.h"
+#include "fs/snapshots/last_rights.h"
 
 enum { STEPS_MAX = 8 * FS_KEY_MAX };
 
@@ -14,6 +17,7 @@ struct judge {
     const struct fs_old_access *access;
     uint64_t top;      /* the directory of the snapshot that corresponds to access->root */
     bool trusts_past;  /* The kernel has checked this very path, because the inode had no other. */
+    bool is_owner;     /* of the snapshot's inode */
     unsigned steps;    /* bounds the work */
     uint64_t obstacle; /* the result of a refusal */
     unsigned names;    /* of the snapshot's inode that have been considered */
@@ -27,9 +31,10 @@ struct level {
     size_t name_at, name_length;
 };
 
-/* The present inodes that stand for a level. Each is 0 if there is none. */
+/* The inodes that stand for a level. The first may be gone, and the second is 0 if there is none. */
 struct heirs {
     uint64_t same, namesake;
+    bool has_left_path; /* The same inode no longer has the path that it has in the snapshot. */
 };
 
 static bool may_step(struct judge *j)
@@ -39,76 +44,125 @@ static bool may_step(struct judge *j)
     return false;
 }
 
-static void visit(const struct judge *j, uint64_t ino, bool is_directory)
-{
-    if (j->access->visit) j->access->visit(j->access->ctx, ino, is_directory);
-}
-
 /* ---- one inode ---- */
 
-static struct slice acl_of(const struct fs *fs, const struct fs_attr *inode)
-{
-    struct slice acl;
-    const bool has_acl = inode->has_xattr && fs_getxattr(fs, inode->ino, slice_str(FS_XATTR_ACL_ACCESS), &acl) == 0;
-    return has_acl ? acl : (struct slice){0};
-}
+static uint64_t parent_of(const struct fs *fs, uint64_t dir) { return fs_child(fs, dir, slice_str(".."), NULL); }
 
-/* The kernel's verdict stands for such an inode. A mount does not know the groups of every caller. */
-static bool is_unchanged(const struct judge *j, const struct fs_attr *inode, const struct fs_attr *old)
-{
-    return j->trusts_past && old && inode->mode == old->mode && inode->uid == old->uid && inode->gid == old->gid &&
-           slice_eq(acl_of(j->now, inode), acl_of(j->past, old));
-}
-
-/* `old` is what the inode stands for in the snapshot, or NULL. */
-static bool permits(struct judge *j, const struct fs_attr *inode, const struct fs_attr *old, unsigned rights)
+static bool is_user(const struct judge *j, uint32_t uid)
 {
     struct slice accounts = j->access->process;
     const struct fs_process process = fs_process_of(&accounts);
-    visit(j, inode->ino, S_ISDIR(inode->mode));
-    if (j->access->visit || process.is_user(process.arg, inode->uid) || is_unchanged(j, inode, old)) return true;
-    if (fs_grants(inode, acl_of(j->now, inode), process, rights)) return true;
-    j->obstacle = fs_user(inode->uid);
+    return process.is_user(process.arg, uid);
+}
+
+/* Loads an inode that has a name now. */
+static bool find_present(const struct judge *j, uint64_t ino, struct fs_last_rights *out)
+{
+    *out = (struct fs_last_rights){0};
+    if (fs_getattr(j->now, ino, &out->attr) || !out->attr.nlink) return false;
+    if (j->access->visit) j->access->visit(j->access->ctx, ino, S_ISDIR(out->attr.mode));
+    out->acl = fs__acl_of(j->now, &out->attr);
+    out->dir = S_ISDIR(out->attr.mode) ? parent_of(j->now, ino) : 0;
+    return true;
+}
+
+/* The kernel's verdict stands for such an inode. A mount does not know the groups of every caller. */
+static bool is_unchanged(const struct judge *j, const struct fs_last_rights *heir, const struct fs_attr *old)
+{
+    return j->trusts_past && old && heir->attr.mode == old->mode && heir->attr.uid == old->uid &&
+           heir->attr.gid == old->gid && slice_eq(heir->acl, fs__acl_of(j->past, old));
+}
+
+/* The caller cannot read the ACL of an inode that is gone, and thus cannot ask about the accounts that it names. */
+static bool shuts_out_named(const struct judge *j, const struct fs_last_rights *heir, const struct fs_attr *old,
+                            unsigned rights)
+{
+    struct buf named = {0};
+    bool shuts_out = false;
+    if (!heir->snapshot || !old || old->ino != j->access->ino || !is_user(j, FS_ANY_USER)) return false;
+    struct reader in = reader_of(heir->acl);
+    for (get_u32(&in); !shuts_out && reader_left(&in) >= sizeof(struct posix_acl_xattr_entry); buf_clear(&named)) {
+        const uint16_t tag = get_u16(&in);
+        get_u16(&in);
+        const uint32_t id = get_u32(&in);
+        if (tag != ACL_USER && tag != ACL_GROUP) continue;
+        put_bytes(&named, j->access->process);
+        put_u64(&named, tag == ACL_USER ? fs_user(id) : fs_group(id));
+        struct slice accounts = buf_slice(&named);
+        shuts_out = fs_grants(old, fs__acl_of(j->past, old), fs_process_of(&accounts), rights) &&
+                    !fs_grants(&heir->attr, heir->acl, fs_process_of(&accounts), rights);
+    }
+    buf_free(&named);
+    return shuts_out;
+}
+
+/* `old` is what the inode stands for in the snapshot, or NULL. */
+static bool permits(struct judge *j, const struct fs_last_rights *heir, const struct fs_attr *old, unsigned rights)
+{
+    struct slice accounts = j->access->process;
+    if (j->access->visit || is_user(j, heir->attr.uid) || is_unchanged(j, heir, old)) return true;
+    if (fs_grants(&heir->attr, heir->acl, fs_process_of(&accounts), rights) && !shuts_out_named(j, heir, old, rights))
+        return true;
+    j->obstacle = fs_user(heir->attr.uid);
     return false;
 }
 
-/* ---- where an inode is now ---- */
+/* ---- where an inode is now, or was last ---- */
 
-static uint64_t parent_of(const struct fs *fs, uint64_t dir) { return fs_child(fs, dir, slice_str(".."), NULL); }
+/* The `parents` have been judged already. */
+static bool can_be_entered(struct judge *j, uint64_t dir, struct heirs parents)
+{
+    struct fs_last_rights heir;
+    for (; dir && dir != parents.same && dir != parents.namesake && dir != j->access->root; dir = heir.dir) {
+        if (!find_present(j, dir, &heir) && !fs__last_rights_of(j->fs, dir, &heir)) break;
+        if (!may_step(j) || !permits(j, &heir, NULL, S_IXOTH)) return false;
+        if (dir == FS_ROOT_INO) break;
+    }
+    return true;
+}
 
 struct search {
     struct judge *judge;
     uint64_t ino;
-    struct heirs parents; /* These have been judged already. */
+    struct heirs parents;
     unsigned names;
-    bool is_open;
+    bool is_named, is_open;
 };
 
 static bool try_present_name(void *search, uint64_t dir, struct slice name)
 {
     struct search *s = search;
     struct judge *j = s->judge;
-    struct fs_attr inode;
-    bool is_open = true;
     if (fs_child(j->now, dir, name, NULL) != s->ino) return ++s->names < FS_WITHDRAWN_NAMES;
-    while (is_open && dir != s->parents.same && dir != s->parents.namesake && dir != j->access->root) {
-        if (fs_getattr(j->now, dir, &inode)) break;
-        is_open = may_step(j) && permits(j, &inode, NULL, S_IXOTH);
-        if (dir == FS_ROOT_INO) break;
-        dir = parent_of(j->now, dir);
-    }
-    s->is_open = is_open;
-    return (!is_open || j->access->visit) && ++s->names < FS_WITHDRAWN_NAMES;
+    s->is_named = true;
+    s->is_open = can_be_entered(j, dir, s->parents);
+    return (!s->is_open || j->access->visit) && ++s->names < FS_WITHDRAWN_NAMES;
 }
 
+/* A transfer to a standby may have removed the names that its latest copy has. */
 static bool can_be_reached(struct judge *j, uint64_t ino, struct heirs parents)
 {
-    struct search s = {.judge = j, .ino = ino, .parents = parents, .is_open = true};
+    struct search s = {.judge = j, .ino = ino, .parents = parents};
+    struct fs_last_rights last;
     fs_names(j->fs, ino, try_present_name, &s);
-    return s.is_open;
+    if (s.is_named) return s.is_open;
+    return !fs__last_rights_of(j->fs, ino, &last) || can_be_entered(j, last.dir, parents);
 }
 
 /* ---- one path of the snapshot ---- */
+
+/* Judges the inodes that have had the name of `old` since the snapshot, and have lost it again. */
+static bool judge_former_namesakes(struct judge *j, const struct fs_attr *old, struct slice name, unsigned rights,
+                                   struct heirs parents)
+{
+    struct fs_last_rights heir;
+    for (struct reader in = fs__last_rights_at(j->fs, parents.same, name); fs__last_rights_next(&in, &heir);) {
+        if (heir.snapshot < j->access->snapshot || heir.attr.ino == old->ino || (heir.attr.mode ^ old->mode) & S_IFMT)
+            continue;
+        if (!permits(j, &heir, old, rights) || !can_be_entered(j, heir.dir, parents)) return false;
+    }
+    return true;
+}
 
 /* Advances `heirs` from the directory above to the inode `ino` of the snapshot. The top has an empty name. */
 static bool judge_level(struct judge *j, uint64_t ino, struct slice name, struct heirs *heirs)
@@ -117,19 +171,23 @@ static bool judge_level(struct judge *j, uint64_t ino, struct slice name, struct
     const struct heirs parents = *heirs;
     const uint64_t namesakes[] = {name.n ? fs_child(j->now, parents.same, name, NULL) : 0,
                                   name.n ? fs_child(j->now, parents.namesake, name, NULL) : j->access->root};
-    struct fs_attr old, inode;
-    *heirs = (struct heirs){0};
-    if (fs_getattr(j->past, ino, &old)) return true;
-    for (unsigned i = 0; i < 2; i++) {
-        if (namesakes[i] == ino || fs_getattr(j->now, namesakes[i], &inode) || (inode.mode ^ old.mode) & S_IFMT)
-            continue;
-        if (!permits(j, &inode, &old, rights)) return false;
-        heirs->namesake = inode.ino;
-    }
-    if (fs_getattr(j->now, ino, &inode) || inode.nlink == 0) return true;
-    heirs->same = ino;
     const bool has_stayed = !name.n || namesakes[0] == ino || namesakes[1] == ino;
-    return permits(j, &inode, &old, rights) && (has_stayed || can_be_reached(j, ino, parents));
+    struct fs_attr old;
+    struct fs_last_rights heir;
+    *heirs = (struct heirs){.same = ino, .has_left_path = parents.has_left_path || !has_stayed};
+    if (fs_getattr(j->past, ino, &old)) return true;
+    for (unsigned i = 0; i < 2 && !j->is_owner; i++) {
+        if (namesakes[i] == ino || !find_present(j, namesakes[i], &heir) || (heir.attr.mode ^ old.mode) & S_IFMT)
+            continue;
+        if (!permits(j, &heir, &old, rights)) return false;
+        heirs->namesake = heir.attr.ino;
+    }
+    const bool only_itself = j->is_owner || has_stayed;
+    if (!j->is_owner && heirs->has_left_path && !judge_former_namesakes(j, &old, name, rights, parents)) return false;
+    if (find_present(j, ino, &heir))
+        return permits(j, &heir, &old, rights) && (only_itself || can_be_reached(j, ino, parents));
+    if (!fs__last_rights_of(j->fs, ino, &heir)) return true;
+    return permits(j, &heir, &old, rights) && (only_itself || can_be_entered(j, heir.dir, parents));
 }
 
 struct path {
@@ -222,6 +280,7 @@ int fs_find_withdrawal(const struct fs *fs, const struct fs *past, const struct 
     int err = fs_getattr(past, access->ino, &inode);
     if (err) return err;
     j.trusts_past = S_ISDIR(inode.mode) || inode.nlink == 1;
+    j.is_owner = is_user(&j, inode.uid);
     if (access->ino == j.top) {
         j.is_named = true;
         j.is_open = judge_level(&j, j.top, (struct slice){0}, &(struct heirs){0});

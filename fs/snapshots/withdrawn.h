@@ -6,17 +6,23 @@
  *  - the same inode, and the directories that lead to it now;
  *  - the inode of the same type that has taken its name, as after an editor has saved the file.
  *
- * The directories above it in the snapshot need the right to search in the same way. An inode is no obstacle to its
- * owner, who could change the mode, or after it has been deleted. */
+ * The directories above it in the snapshot need the right to search in the same way. An inode that is gone, or
+ * that has lost the name again, counts with its last permissions (last_rights.h).
+ *
+ * An inode is no obstacle to its owner, who could change the mode. Other users can move or replace a file in a shared
+ * directory, so a new place or a namesake is no obstacle to the owner of the snapshot's inode. */
 #ifndef QFS_FS_WITHDRAWN_H
 #define QFS_FS_WITHDRAWN_H
 
 #include "fs/fs.h"
 
 #define FS_WITHDRAWN_NAMES 16U /* One of the first so many names of a file must be open. */
+/* No user has this id. A process with it also stands for each user and group that the last ACL of the inode names. */
+#define FS_ANY_USER UINT32_MAX
 
 struct fs_old_access {
     uint64_t ino;         /* without its tag */
+    uint32_t snapshot;    /* its id */
     uint64_t root;        /* The caller's mount shows this directory, so those above it do not count. */
     unsigned rights;      /* bits of S_IRWXO */
     struct slice process; /* as for fs_may_see_path() */

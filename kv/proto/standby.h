@@ -32,6 +32,7 @@ enum kv_delta_mode {
     KV_DELTA_LISTING,      /* see FS_DELTA_LISTING */
     KV_DELTA_LISTING_HASH, /* one hash of those records and their data */
     KV_DELTA_WITH_OPTIONS, /* as KV_DELTA_CHANGES, with the volumes' options; see struct fs_delta */
+    KV_DELTA_LAST_RIGHTS,  /* see FS_DELTA_LAST_RIGHTS */
 };
 
 /* The reply to DELTA_READ covers each range with segments. Blocks stay packed if that is shorter, or with this flag. */

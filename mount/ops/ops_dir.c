@@ -228,13 +228,18 @@ static void reply_from_page(struct request *r, size_t first)
 
 /* ---- what to do next ---- */
 
+static bool is_in_snapshot(uint64_t ino) { return fs_tag_of(ino) && fs_tag_of(ino) != FS_TAG_LIST; }
+
+/* In a snapshot, the first page comes with the opening. */
+static bool has_unread_page(const struct dir *d) { return is_in_snapshot(d->ino) && !d->stream.replied_end; }
+
 static void step(struct request *r)
 {
     struct dir *d = r->dir;
     size_t first;
     bool up = needs_up(r);      /* first: an immediate answer runs the other waiters */
     if (d->busy) return mount__park(r, &d->waiters);
-    if (r->rewinds) dir__rewind(&d->stream);
+    if (r->rewinds && !has_unread_page(d)) dir__rewind(&d->stream);
     r->rewinds = false;
     if (!dir__seek(&d->stream, r->off, &first)) return ask_page(r);
     if (up) return mount__park(r, &d->waiters);
@@ -301,21 +306,33 @@ struct dir *mount__dir_restore(struct mount *m, uint64_t id)
     return d;
 }
 
-static void open_dir(fuse_req_t req, fuse_ino_t ino, const struct fuse_file_info *fi, bool unchecked)
+static void open_dir(fuse_req_t req, fuse_ino_t ino, const struct fuse_file_info *fi, bool unchecked,
+                     const struct kv_reply *page)
 {
     struct mount *m = fuse_req_userdata(req);
     struct dir *d = dir_new(m, ino);
     struct fuse_file_info out = *fi;
+    if (page && take_page(d, page)) dir__fetch_failed(&d->stream, true);
     d->lists_snapshots = mount__export_seeks_snapshots(req, ino);
     out.fh = d->id = mount__slot_new(&m->ledger, (struct slot){.kind = SLOT_DIRECTORY, .target = ino}, d);
     mount__slot(&m->ledger, d->id)->unchecked = unchecked;
     if (!mount__answer_open(req, &out)) dir_unref(d);
 }
 
+static void finish_open(struct request *r, const struct kv_reply *reply)
+{
+    if (reply->status < 0) return mount__reply_stale(r, reply->status);
+    open_dir(r->req, r->call.op.ino, &r->fi, mount__caller_is_unchecked(r->req, r->call.op.ino), reply);
+    mount__end(r);
+}
+
+/* Many programs take an error of readdir() for the end of the directory. The opening therefore fetches the first page,
+ * and fails for a volume that the snapshot omits. */
 static void open_permitted(struct request *r)
 {
-    open_dir(r->req, r->call.op.ino, &r->fi, mount__caller_is_unchecked(r->req, r->call.op.ino));
-    mount__end(r);
+    r->call.op.len = PAGE_BYTES;
+    r->finish = finish_open;
+    mount__send(r);
 }
 
 /* The LOOKUP before it has confirmed the directory; there is nothing to ask outside a snapshot. */
@@ -323,7 +340,7 @@ void mount__op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 {
     bool unchecked = mount__caller_is_unchecked(req, ino);
     if (!unchecked && mount__refuse_access(req, ino, R_OK)) return;
-    if (!mount__may_be_withdrawn(req, ino)) return open_dir(req, ino, fi, unchecked);
+    if (!is_in_snapshot(ino)) return open_dir(req, ino, fi, unchecked, NULL);
     struct request *r = mount__begin(req, KV_READDIR, ino, NULL);
     if (!r) return;
     r->fi = *fi;

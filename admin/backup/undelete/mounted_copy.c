@@ -64,7 +64,7 @@ static int result_of(long returned) { return returned < 0 ? -errno : 0; }
 static int copy_xattr(int from, int to, const char *name)
 {
     char value[FS_XATTR_VALUE_MAX];
-    ssize_t size = fgetxattr(from, name, value, sizeof value);
+    ssize_t size = mounted__get_xattr(from, name, value, sizeof value);
     if (size >= 0) return result_of(fsetxattr(to, name, value, (size_t)size, 0));
     if (errno != ENODATA) return -errno;
     return fgetxattr(to, name, NULL, 0) < 0 ? 0 : result_of(fremovexattr(to, name)); /* It has been inherited. */
@@ -74,8 +74,8 @@ static int copy_user_xattrs(int from, int to)
 {
     char names[FS_XATTR_LIST_MAX];
     ssize_t size = flistxattr(from, names, sizeof names);
-    int err = result_of(size);
-    for (const char *name = names; !err && name < names + size; name += strlen(name) + 1)
+    int err = size < 0 && errno == EBADF ? 0 : result_of(size); /* See copy_directory(). */
+    for (const char *name = names; !err && name - names < size; name += strlen(name) + 1)
         if (strncmp(name, "user.", strlen("user.")) == 0 && strcmp(name, FS_USER_MARK) != 0)
             err = copy_xattr(from, to, name);
     return err;
@@ -314,7 +314,7 @@ static int visit_children(struct copy *c, const struct entry *e, struct listing 
         int err = visit_child(c, e, child, slice_str(from->name));
         if (err) return err;
     }
-    return from->err;
+    return from->stream ? from->err : 0;
 }
 
 /* After a failure of the job, some of the entries may be missing. */
@@ -358,10 +358,13 @@ static void fill_directory(struct copy *c, const struct entry *e, struct listing
     mounted__tasks_add(c->tasks, &t->base);
 }
 
+/* An omitted volume cannot be listed, and a directory on the way to the target need not be. */
 static int copy_directory(struct copy *c, const struct entry *e, bool exists)
 {
     struct listing from = listing_open(e->from_dir, e->from, O_NOFOLLOW);
     int err = from.err;
+    if (err == -ENODATA || (err == -EACCES && e->route && e->route[0]))
+        err = result_of(from.fd = openat(e->from_dir, e->from, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
     if (!err && !exists) err = result_of(mkdirat(e->to_dir, e->to, BARE_MODE));
     const int to = err ? -1 : openat(e->to_dir, e->to, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     if (!err) err = result_of(to);

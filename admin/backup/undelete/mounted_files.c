@@ -57,9 +57,16 @@ struct backup__guard mounted__guard_at(const char *path)
 
 bool mounted__is_omitted(int dir, const char *name, const struct stat *st)
 {
-    if (!S_ISDIR(st->st_mode) || !st->st_size) return false;
+    if (!S_ISDIR(st->st_mode)) return false;
     LISTING_AT(list, dir, name, 0);
-    return !listing_next(&list) && !list.err;
+    return list.err == -ENODATA || (st->st_size && !listing_next(&list) && !list.err);
+}
+
+ssize_t mounted__get_xattr(int fd, const char *name, void *value, size_t size)
+{
+    char path[FD_PATH_BYTES];
+    const ssize_t got = fgetxattr(fd, name, value, size);
+    return got < 0 && errno == EBADF ? getxattr(path_of(fd, path), name, value, size) : got;
 }
 
 int mounted__link(int fd, int dir, const char *name)

@@ -15,9 +15,11 @@ struct fs_attr mounted__attributes_of(const struct stat *st);
 struct backup__guard mounted__guard_of(int fd);
 struct backup__guard mounted__guard_at(const char *path);
 
-/* Returns whether this directory of a snapshot is a volume whose files the snapshot omits. It counts entries, but lists
- * none. */
+/* Returns whether this directory of a snapshot is a volume whose files the snapshot omits. One with --no-snapshots
+ * counts entries, but lists none. */
 bool mounted__is_omitted(int dir, const char *name, const struct stat *st);
+/* As fgetxattr(2), but the file may have been opened with O_PATH. */
+ssize_t mounted__get_xattr(int fd, const char *name, void *value, size_t size);
 
 /* Gives the open file a further name. */
 int mounted__link(int fd, int dir, const char *name);

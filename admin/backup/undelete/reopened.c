@@ -7,9 +7,9 @@
 
 #include "admin/backup/scan.h"
 #include "fs/access.h"
+#include "fs/snapshots/withdrawn.h"
 
 enum { IN_FLIGHT = 128 };
-#define NOBODY UINT32_MAX /* Neither a user nor a group can have this id. */
 
 /* An object of the snapshot, or a directory above the target, which has no path. */
 struct object {
@@ -188,7 +188,7 @@ static bool ask_questions(struct search *s, struct object *object, const struct 
     struct buf known = {0}, all = {0}, acl = {0}, accounts = {0};
     add_accounts_of(&known, object);
     put_bytes(&all, buf_slice(&known));
-    put_u64(&all, fs_user(NOBODY));
+    put_u64(&all, fs_user(FS_ANY_USER));
     if (present) read_acl(s->job, present, &acl);
     add_named(&all, buf_slice(&acl));
     for (struct reader in = reader_of(buf_slice(&all)); reader_left(&in) && !s->job->err;) {

@@ -59,6 +59,25 @@ static int announce_parity(struct transfer *t)
     return err ? err : standby__site_failed(t->link, t->link->source, got);
 }
 
+/* A file can be closed and then deleted between two copies. The cursor starts to move only after these records. */
+static int send_last_rights(struct transfer *t, uint64_t from)
+{
+    const struct kv_site_state *state = &t->link->of_standby.state;
+    struct standby_pages pages = {.site = t->link->source,
+                                  .mode = KV_DELTA_LAST_RIGHTS,
+                                  .from = from,
+                                  .to = state->progress.target.id,
+                                  .until = FS_POSITION_END};
+    struct fs_record record;
+    int got = 0, err = 0;
+    if (level_min(kv_client_level(t->link->source->client), kv_client_level(t->link->standby->client)) < LEVEL_0_14 ||
+        fs_position_before(&pages.at, &state->cursor))
+        return 0;
+    while (!err && (got = standby__next_record(&pages, &record)) > 0) err = standby__pipeline_add(t->pipeline, &record);
+    standby__pages_free(&pages);
+    return err ? err : standby__site_failed(t->link, t->link->source, got);
+}
+
 static int send_delta(struct transfer *t, uint64_t from)
 {
     const struct kv_site_state *state = &t->link->of_standby.state;
@@ -88,9 +107,11 @@ static int send_files(struct transfer *t)
     const struct kv_site_state *state = &t->link->of_standby.state;
     bool compares = state->phase == KV_STANDBY_COMPARING;
     t->pipeline = standby__pipeline_new(t->link, standby__plan_review, &t->plan);
-    int err = compares ? announce_parity(t) : 0;
+    const uint64_t from = compares ? FS_DELTA_EMPTY : standby__start_origin(state);
+    int err = send_last_rights(t, from);
+    if (!err && compares) err = announce_parity(t);
     if (!err && compares) err = send_differences(t);
-    if (!err) err = send_delta(t, compares ? FS_DELTA_EMPTY : standby__start_origin(state));
+    if (!err) err = send_delta(t, from);
     if (!err) err = standby__fill_gaps(t->link, t->pipeline);
     standby__pipeline_free(t->pipeline);
     return err;

@@ -104,12 +104,12 @@ static void use_present(void *walk, uint64_t ino, bool is_directory)
 /* A mount's copy has no snapshots, so it finds nothing. */
 static void use_heirs(struct walk w, const struct kv_op *op)
 {
-    struct fs_old_access access = kv__old_access(op);
-    access.visit = use_present;
-    access.ctx = &w;
     struct fs_snapshot snapshot;
     struct fs_view view;
     if (!fs_snapshot_tagged(w.fs, op->ino, &snapshot)) return;
+    struct fs_old_access access = kv__old_access(op, snapshot.id);
+    access.visit = use_present;
+    access.ctx = &w;
     fs_view_open(&view, w.fs, &snapshot, NULL);
     fs_find_withdrawal(w.fs, &(struct fs){.map = view.map, .extended = true, .view = true}, &access, &(uint64_t){0});
     fs_view_close(&view);

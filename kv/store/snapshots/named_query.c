@@ -3,7 +3,9 @@
 
 #include <sys/stat.h>
 
+#include "base/affix.h"
 #include "fs/snapshots/of_volume.h"
+#include "fs/snapshots/omitted.h"
 #include "kv/path.h"
 #include "kv/proto/volume_snapshots.h"
 #include "kv/store/identities/alias.h"
@@ -217,10 +219,10 @@ static int query_inode(const struct kv__store *st, const struct fs *tree, const 
 }
 
 /* The current tree of a standby is inconsistent during a transfer, so its latest copy stands for the present. */
-static int query_withdrawn(const struct kv__store *st, const struct fs *past, const struct kv_op *op,
+static int query_withdrawn(const struct kv__store *st, const struct fs *past, uint32_t snapshot, const struct kv_op *op,
                            struct kv__result *res)
 {
-    struct fs_old_access access = kv__old_access(op);
+    struct fs_old_access access = kv__old_access(op, snapshot);
     struct fs_snapshot latest;
     struct fs_view view;
     if (st->site != KV_SITE_STANDBY) return fs_find_withdrawal(&st->fs, past, &access, &res->reply.off);
@@ -232,9 +234,28 @@ static int query_withdrawn(const struct kv__store *st, const struct fs *past, co
     return err;
 }
 
-static int query_tree(const struct kv__store *st, const struct fs *tree, const struct kv_op *op, struct kv__result *res)
+/* A snapshot cannot find a path by its inode, so a volume that has been moved or deleted may have any keys. */
+static bool lacks_keys(const struct fs *fs, const struct fs *tree, uint32_t snapshot, struct slice prefix)
 {
-    if (op->code == KV_WITHDRAWN) return query_withdrawn(st, tree, op, res);
+    struct buf key = {0};
+    struct fs_attr root;
+    bool lacks = false;
+    for (uint64_t id = 0; !lacks && (id = fs_omitted_next(fs->map, snapshot, id)); buf_clear(&key)) {
+        lacks = fs_volume_key(fs, id, &key) || fs_walk(tree, buf_slice(&key), &root) || root.ino != id;
+        put_u8(&key, '/');
+        lacks |= slice_starts_with(buf_slice(&key), prefix) || slice_starts_with(prefix, buf_slice(&key));
+    }
+    buf_free(&key);
+    return lacks;
+}
+
+/* The listing of an omitted volume fails, because programs would take an empty one for the truth. */
+static int query_tree(const struct kv__store *st, const struct fs *tree, uint32_t snapshot, const struct kv_op *op,
+                      struct kv__result *res)
+{
+    if (op->code == KV_WITHDRAWN) return query_withdrawn(st, tree, snapshot, op, res);
+    if (op->code == KV_READDIR && fs_snapshot_omits(st->map, snapshot, fs_untagged(op->ino))) return -ENODATA;
+    if (op->code == KV_LIST && lacks_keys(&st->fs, tree, snapshot, op->name)) return -ENODATA;
     return scans_named(op) ? kv__tree_query(st, tree, op, res) : query_inode(st, tree, op, res);
 }
 
@@ -252,7 +273,7 @@ int kv__named_query(const struct kv__store *st, const struct kv_op *op, struct k
     fs_view_open(&view, &st->fs, &snapshot, st->fs.local.gaps);
     const struct fs tree = {.map = view.map, .extended = true, .view = true};
     const bool lists_above = op->code == KV_READDIR && snapshot.volume && !fs_volume_of(&tree, fs_untagged(op->ino));
-    int err = lists_above ? -EXDEV : query_tree(st, &tree, op, res);
+    int err = lists_above ? -EXDEV : query_tree(st, &tree, snapshot.id, op, res);
     fs_view_close(&view);
     if (!view.exhausted) return err;
     kv__query_blank(st, res);

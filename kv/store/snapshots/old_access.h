@@ -7,9 +7,10 @@
 #include "fs/snapshots/withdrawn.h"
 #include "kv/proto/ops.h"
 
-static inline struct fs_old_access kv__old_access(const struct kv_op *op)
+static inline struct fs_old_access kv__old_access(const struct kv_op *op, uint32_t snapshot)
 {
     return (struct fs_old_access){.ino = fs_untagged(op->ino),
+                                  .snapshot = snapshot,
                                   .root = op->ino2,
                                   .rights = op->mode & S_IRWXO,
                                   .process = op->data,

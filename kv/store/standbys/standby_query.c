@@ -76,7 +76,8 @@ static int delta_page(const struct kv__store *st, const struct kv_op *op, struct
     delta.others = get_bytes(&in, min_u64(reader_left(&in) / sizeof(uint32_t), FS_DELTA_OTHERS_MAX) * sizeof(uint32_t));
     delta.with_options = op->mode == KV_DELTA_WITH_OPTIONS;
     delta.style = op->mode >= KV_DELTA_LISTING && !delta.with_options ? FS_DELTA_LISTING : FS_DELTA_CHANGES;
-    if (!reader_done(&in) || op->mode > KV_DELTA_WITH_OPTIONS) return -EINVAL;
+    if (op->mode == KV_DELTA_LAST_RIGHTS) delta.style = FS_DELTA_LAST_RIGHTS;
+    if (!reader_done(&in) || op->mode > KV_DELTA_LAST_RIGHTS) return -EINVAL;
     int err = fs_delta_page(&st->fs, &delta, &records);
     fs_position_encode(&delta.at, &res->data);
     if (op->mode != KV_DELTA_SIZE) put_bytes(&res->data, buf_slice(&records));

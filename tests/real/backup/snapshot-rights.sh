@@ -18,9 +18,9 @@ mkdir other
 mount_at --pidfile "$WORK/other.pid" "$C" other
 install -d -o 2001 -g 2001 "$M/ann"
 # shellcheck disable=SC2016 # Ann's shell expands it.
-does 'mkdir mail swapped moved left both; mkdir -m 700 private
+does 'mkdir mail swapped moved left both box; mkdir -m 700 private
     for f in public mode saved renamed hidden deleted acl named group linked twin mail/letter mail/gone swapped/file \
-        moved/file left/file both/file; do echo old >$f; done
+        moved/file left/file both/file zipped exported box/file barred binned edited packed shipped; do echo old >$f; done
     setfattr -n user.note -v old mode; cp /bin/true program; ln twin private/twin; ln left/file private/left'
 chgrp 3000 "$M/ann/group"
 q snapshot create -C "$C" before
@@ -58,10 +58,47 @@ does 'ln linked private/linked; chmod go= left'
 open linked twin
 closed left/file
 
+say "what is closed stays closed when it is deleted, compressed or moved to another volume"
+q volume create -C "$C" /volume
+chown 2001 "$M/volume"
+does 'chmod go= zipped exported box; gzip zipped; mv exported ../volume; rm -r box; setfacl -m u:2002:- barred; rm barred
+    mkdir -m 700 bin; mv binned bin; rm -r bin; sed -i s/old/new/ edited; chmod go= edited; rm edited
+    gzip packed; mv shipped ../volume'
+closed zipped exported box/file barred binned edited
+open packed shipped
+expect 0 '^old$' ann cat "$old"/{zipped,exported,box/file,barred,binned,edited}
+for file in zipped box barred; do
+    expect 1 'has been closed' q undelete -C "$C" --to /reopened "/ann/$file"
+done
+q undelete -C "$C" --to /ann/private/copy /ann/barred
+q undelete -C "$C" --to /reopened /ann/packed
+
+say "also in the snapshot of a volume"
+does 'echo old >../volume/open; echo old >../volume/shut'
+q snapshot create -C "$C" --volume /volume own
+does 'chmod go= ../volume/shut; rm ../volume/open ../volume/shut'
+old=$M/volume/.snapshots/own closed shut
+old=$M/volume/.snapshots/own open open
+
+say "a colleague's trash or private file never stops the owner"
+install -d -m 777 "$M/team"
+bob mkdir "$M/team/project"
+bob chmod 777 "$M/team/project"
+# shellcheck disable=SC2016 # Ann's shell expands it.
+does 'cd ../team; mkdir thesis; for f in thesis/chapter report project/part; do echo old >$f; done; chmod 777 thesis'
+q snapshot create -C "$C" team
+bob sh -ec "cd $M/team; mkdir -m 700 trash; mv thesis project trash; mv \$(mktemp -p .) report"
+ann ./quorumfs undelete "$M/team/thesis" "$M/team/project/part"
+ann ./quorumfs undelete --from team --to "$M/team/report.old" "$M/team/report"
+expect 0 '^old old old$' xargs < <(cat "$M"/team/{thesis/chapter,project/part,report.old})
+bob rm -r "$M/team/trash"
+expect 0 '^old$' ann cat "$M"/.snapshots/team/team/{thesis/chapter,project/part}
+expect 1 'Permission denied' setpriv --reuid 2003 --regid 2003 --clear-groups cat "$M/.snapshots/team/team/thesis/chapter"
+
 say "the commands give an ordinary user no more"
 install -d -o 2002 "$M/bob"
-for file in mode mail acl; do
-    expect 1 'may not read|permission denied' bob ./quorumfs undelete --to "$M/bob/$file" "$M/ann/$file"
+for file in mode mail acl zipped box; do
+    expect 1 'may not read|permission denied' bob ./quorumfs undelete --from before --to "$M/bob/$file" "$M/ann/$file"
     expect 1 'denied|identity' bob ./quorumfs kv get "$old/$file"
     expect 1 'denied|identity' bob ./quorumfs backup --path "$old/$file" "$M/bob/$file.tar"
 done

@@ -10,7 +10,10 @@ for i in range(1000): os.mknod(f"{sys.argv[1]}/f{i}")' "$M"
 for name in {linked,single}{1..20} growing; do echo data >"$M/$name"; done
 for n in {1..20}; do ln "$M/linked$n" "$M/link$n"; done
 setfattr -n user.note -v text "$M"/single*
+mkdir "$M/closed"
+touch "$M"/closed/{1..300}
 q snapshot create -C "$C" before
+chmod go= "$M"/closed/*
 for name in growing new; do echo data >>"$M/$name"; done
 
 # A full node deletes the twin of its checkpoint. If the metadata grew meanwhile, the node could take that space for
@@ -35,6 +38,10 @@ expect 1 "delete files or snapshots" until_refused "$QFS" kv -C "$C" delete link
 expect 1 "delete files or snapshots" until_refused sh -c "echo then delete \$0 | '$QFS' kv -C '$C' txn" link
 within 10 truncate -s 0 "$M/growing" "$M/new"
 within 10 rm "$M/single20"
+within 60 rm -r "$M/closed"
+other() { (cd "$M/.snapshots/before" && setpriv --reuid 2001 --regid 2001 --clear-groups "$@"); }
+expect 1 "Permission denied" other cat closed/300
+other cat single20
 
 q snapshot delete -C "$C" before
 within 10 rm "$M/link20"

@@ -42,6 +42,22 @@ diff <(on home kv list --values) <(keys --values "$V/mnt/latest")
 [ "$(keys "$V/mnt/latest/" --from "$V/mnt/latest/i")" = kubernetes/pvc-OLD/data ] || die "wrong keys for --from"
 for bound in --from=z --to=.a; do expect 0 '^$' on vault kv list "$V/mnt/latest/" $bound; done
 
+say "a file that is closed and deleted between two copies stays closed, and an omitted volume lists no keys"
+on home volume create /db --no-scheduled-snapshots
+echo good | tee home/mnt/home/ann/{secret,public} >home/mnt/db/table
+copy home vault
+old=$V/mnt/$(readlink vault/mnt/latest)/home/ann
+chmod go= home/mnt/home/ann/secret
+rm home/mnt/home/ann/{secret,public}
+on vault snapshot schedule --every 1s --keep 9
+copy home vault
+expect 1 "Permission denied" setpriv --reuid 1234 --regid 1234 --clear-groups cat "$old/secret"
+expect 0 good setpriv --reuid 1234 --regid 1234 --clear-groups cat "$old/public"
+scheduled=$(find "$V/mnt/" -maxdepth 1 -name 'every-*' | sort | tail -1)
+for prefix in "" d db/t; do expect 1 "omits a volume" on vault kv list "$scheduled/$prefix"; done
+expect 0 notes.txt on vault kv list "$scheduled/home/"
+expect 0 db/table on vault kv list "$V/mnt/latest/db/"
+
 say "a deleted base is hidden, and its name is free"
 on home snapshot create nightly
 on vault standby sync

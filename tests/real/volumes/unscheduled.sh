@@ -46,8 +46,26 @@ say "the mount of a snapshot names what it lacks"
 echo scratch >"$M/cache/scratch"
 expect 0 '/cache has files.*--no-snapshots' warnings manual
 refute grep /db <<<"$said"
-expect 0 '/db has files.*--no-scheduled-snapshots' warnings "$daily"
 [ -z "$(warnings "$daily" /app)" ] || die "that mount reaches neither volume"
+
+say "an omitted volume cannot be listed, so no copy takes it for empty"
+q mount -o "snapshot=$daily" "$D" view 2>/dev/null
+for old in "$M/.snapshots/$daily" view; do
+    expect 2 'No data available' ls "$old/db"
+    expect 2 'No data available' tar -cf night.tar -C "$old" .
+    expect 23 'No data available' rsync -a --delete "$old/db/" "$M/db/"
+    expect 23 'No data available' rsync -a --delete --exclude /cache "$old/" "$M/"
+    expect 0 '^first$' cat "$M/db/table"
+    tar -cf night.tar -C "$old" --exclude ./db .
+    expect 0 '^$' ls "$old/cache"
+done
+umount view
+install "$QFS" program
+chmod a+rx "$WORK" "$WORK/.."
+install -d -o 2001 "$M/ann"
+expect 7 "leaves out the volume" env -u QUORUMFS_CLUSTER setpriv --reuid 2001 --regid 2001 --clear-groups \
+    ./program undelete --from "$daily" --to "$M/ann/db" "$M/db"
+rm -r "$M/ann"
 
 say "a rollback to a scheduled snapshot leaves the volume alone, and undelete prefers a manual one"
 echo second | tee "$M/db/table" "$M/app/page"

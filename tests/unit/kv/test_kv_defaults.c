@@ -1,10 +1,12 @@
-/* test_kv_defaults.c - which file a SET changes, and which present permissions close a snapshot. */
+/* test_kv_defaults.c - which file a SET changes, and what a snapshot refuses. */
 #include "entry_rig.h"
 
 #include <sys/stat.h>
 
 #include "fs/accounts/account.h"
+#include "fs/snapshots/omitted.h"
 #include "kv/lock/table.h"
+#include "kv/store/query.h"
 
 enum { OWNER = 1000, STRANGER = 1001 };
 
@@ -143,7 +145,7 @@ static void test_a_namesake_closes_a_deleted_file(void **state)
     move(FS_ROOT_INO, "a", FS_ROOT_INO, "renamed");
     assert_int_equal(may_read(STRANGER, file, dir, "file"), 0);
     succeed((struct kv_op){.code = KV_DELETE, .name = slice_str("renamed/file")});
-    assert_int_equal(may_read(STRANGER, file, dir, "file"), 1);
+    assert_int_equal(may_read(STRANGER, file, dir, "file"), 0);
     assert_int_equal(may_read(STRANGER, dir, 0, ""), 1);
 }
 
@@ -172,6 +174,36 @@ static void test_a_name_that_was_always_closed_opens_nothing(void **state)
     assert_int_equal(may_read(STRANGER, file, inode_of("private"), "file"), 0);
 }
 
+/* ---- omitted volumes ---- */
+
+static int ask(struct kv__store *st, struct kv_op op)
+{
+    struct kv__result result = {0};
+    kv__query(st, &op, NULL, &result);
+    const int status = result.reply.status;
+    kv__result_free(&result);
+    return status;
+}
+
+static void test_an_omitted_volume_has_attributes_but_no_listing(void **state)
+{
+    struct kv__store *st = kv__store_new(&(struct kv__store_cb){0});
+    struct fs_snapshot snapshot = {.name = slice_str("s")};
+    struct fs_attr db;
+    kv__store_set_level(st, LEVEL_NEWEST);
+    assert_int_equal(
+        fs_volume_create(&st->fs, &(struct fs_ctx){0}, FS_ROOT_INO, slice_str("db"), &(struct fs_volume){0}, &db), 0);
+    assert_int_equal(fs_volume_set_unscheduled(&st->fs, db.ino, true), 0);
+    assert_int_equal(fs_snapshot_create(&st->fs, &snapshot), 0);
+    const uint64_t volume = db.ino | fs_snapshot_tag(snapshot.id), root = FS_ROOT_INO | fs_snapshot_tag(snapshot.id);
+    assert_int_equal(ask(st, (struct kv_op){.code = KV_READDIR, .ino = volume}), 0);
+    fs_snapshot_omit_unscheduled(&st->fs);
+    assert_int_equal(ask(st, (struct kv_op){.code = KV_READDIR, .ino = volume}), -ENODATA);
+    assert_int_equal(ask(st, (struct kv_op){.code = KV_GETATTR, .ino = volume}), 0);
+    assert_int_equal(ask(st, (struct kv_op){.code = KV_READDIR, .ino = root}), 0);
+    kv__store_free(st);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(test_##name, setup, teardown)
 
 int main(void)
@@ -184,6 +216,7 @@ int main(void)
         TEST(a_namesake_closes_a_deleted_file),
         TEST(a_move_into_a_private_directory_closes_a_file),
         TEST(a_name_that_was_always_closed_opens_nothing),
+        TEST(an_omitted_volume_has_attributes_but_no_listing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

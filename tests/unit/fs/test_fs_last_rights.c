@@ -1,0 +1,523 @@
+/* test_fs_last_rights.c - what is closed in a snapshot stays closed when its inode goes, also on a standby. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+#include <linux/posix_acl.h>
+#include <linux/posix_acl_xattr.h>
+
+#include "fs/accounts/account.h"
+#include "fs/dirent.h"
+#include "fs/snapshots/delta.h"
+#include "fs/snapshots/history.h"
+#include "fs/snapshots/withdrawn.h"
+
+enum { OWNER = 1000, COLLEAGUE, STRANGER, OPEN = 0755, PRIVATE = 0700, SEEDS = 150, STEPS = 120 };
+
+static struct fs source, standby;
+static uint32_t origin; /* the source's snapshot that the standby has last copied */
+static struct fs_ctx ctx;
+static const struct fs *latest; /* see struct fs_old_access */
+
+static void start(struct fs *fs)
+{
+    *fs = (struct fs){.map = omap_new(), .level = LEVEL_NEWEST, .extended = true};
+    fs_format(fs, 1);
+}
+
+static int setup(void **state)
+{
+    start(&source);
+    start(&standby);
+    origin = FS_DELTA_EMPTY;
+    ctx = (struct fs_ctx){.now = 1, .uid = OWNER, .gid = OWNER};
+    return 0;
+}
+
+static unsigned rows_of(const struct fs *fs)
+{
+    static const uint8_t first[] = {ROW_SAVED, ROW_NAME};
+    struct omap_iter it;
+    struct saved_row row;
+    unsigned rows = 0;
+    omap_seek(&it, fs->map, slice_of(first, sizeof first));
+    for (; fs__saved_row(&it, &row) && row.key.p[0] == ROW_NAME; omap_next(&it)) rows++;
+    return rows;
+}
+
+static void forget(struct fs *fs, uint32_t snapshot)
+{
+    assert_int_equal(fs_snapshot_delete(fs, snapshot), 0);
+    while (fs_unswept(fs)) fs_sweep(fs);
+}
+
+static void finish(struct fs *fs)
+{
+    assert_int_equal(fs_check(fs, NULL), 0);
+    while (fs->last.id) forget(fs, fs->last.id);
+    assert_int_equal(rows_of(fs), 0);
+    omap_free(fs->map);
+}
+
+static int teardown(void **state)
+{
+    finish(&source);
+    finish(&standby);
+    return 0;
+}
+
+/* ---- changing the source ---- */
+
+/* The inode is 0 if the path has none, and the directory is 0 if that is missing too. */
+struct place {
+    uint64_t dir, ino;
+    struct slice name;
+    bool is_directory;
+};
+
+static struct place find(const struct fs *fs, const char *path)
+{
+    struct place place = {.ino = FS_ROOT_INO};
+    uint32_t type = S_IFDIR;
+    for (struct slice rest = slice_str(path); rest.n;) {
+        place.dir = type == S_IFDIR ? place.ino : 0;
+        place.name = fs__take_name(&rest);
+        place.ino = fs_child(fs, place.dir, place.name, &type);
+    }
+    place.is_directory = type == S_IFDIR;
+    return place;
+}
+
+static int try_make(const char *path, uint32_t mode)
+{
+    const struct place at = find(&source, path);
+    return fs_mknod(&source, &ctx, at.dir, at.name, mode, 0, (struct slice){0}, NULL);
+}
+
+static int try_chmod(const char *path, uint32_t mode)
+{
+    ctx.now++;
+    return fs_setattr(&source, &ctx, find(&source, path).ino, FS_SET_MODE, &(struct fs_attr){.mode = mode}, NULL);
+}
+
+static int try_move(const char *path, const char *new_path)
+{
+    const struct place from = find(&source, path), to = find(&source, new_path);
+    return fs_rename(&source, &ctx, from.dir, from.name, to.dir, to.name, 0, false);
+}
+
+static int try_remove(const char *path)
+{
+    const struct place at = find(&source, path);
+    return at.is_directory ? fs_rmdir(&source, &ctx, at.dir, at.name)
+                           : fs_unlink(&source, &ctx, at.dir, at.name, false);
+}
+
+static void make_file(const char *path, uint32_t mode) { assert_int_equal(try_make(path, S_IFREG | mode), 0); }
+static void make_dir(const char *path, uint32_t mode) { assert_int_equal(try_make(path, S_IFDIR | mode), 0); }
+static void set_mode(const char *path, uint32_t mode) { assert_int_equal(try_chmod(path, mode), 0); }
+static void move(const char *path, const char *new_path) { assert_int_equal(try_move(path, new_path), 0); }
+static void drop(const char *path) { assert_int_equal(try_remove(path), 0); }
+
+/* Replaces a file as an editor does. */
+static void save(const char *path, uint32_t mode)
+{
+    make_file("temporary", mode);
+    move("temporary", path);
+}
+
+static void deny_stranger(const char *path)
+{
+    static const uint16_t tags[] = {ACL_USER_OBJ, ACL_USER, ACL_GROUP_OBJ, ACL_MASK, ACL_OTHER};
+    struct buf acl = {0};
+    put_u32(&acl, POSIX_ACL_XATTR_VERSION);
+    for (size_t i = 0; i < sizeof tags / sizeof *tags; i++) {
+        put_u16(&acl, tags[i]);
+        put_u16(&acl, tags[i] == ACL_USER ? 0 : ACL_READ | ACL_EXECUTE | (i ? 0 : ACL_WRITE));
+        put_u32(&acl, tags[i] == ACL_USER ? STRANGER : UINT32_MAX);
+    }
+    assert_int_equal(
+        fs_setxattr(&source, &ctx, find(&source, path).ino, slice_str(FS_XATTR_ACL_ACCESS), buf_slice(&acl), 0), 0);
+    buf_free(&acl);
+}
+
+/* ---- snapshots ---- */
+
+static uint32_t take(struct fs *fs)
+{
+    char name[sizeof "4294967295"];
+    snprintf(name, sizeof name, "%u", fs_snapshot_totals(fs).last_id);
+    struct fs_snapshot snapshot = {.name = slice_str(name)};
+    assert_int_equal(fs_snapshot_create(fs, &snapshot), 0);
+    return snapshot.id;
+}
+
+static void transfer(struct fs_delta delta, uint32_t base)
+{
+    for (delta.until = FS_POSITION_END; fs_position_before(&delta.at, &delta.until);) {
+        struct buf page = {0};
+        assert_int_equal(fs_delta_page(&source, &delta, &page), 0);
+        assert_int_equal(fs_import_page(&standby, &(struct fs_import){base, buf_slice(&page), .loc.index = 1}), 0);
+        buf_free(&page);
+    }
+}
+
+/* Takes a snapshot with the same id on both sites. */
+static uint32_t copy(void)
+{
+    const uint32_t target = take(&source);
+    transfer((struct fs_delta){.from = origin, .to = target, .style = FS_DELTA_LAST_RIGHTS}, origin);
+    transfer((struct fs_delta){.from = origin, .to = target}, origin);
+    fs_import_finish(&standby, source.last.next_ino);
+    assert_int_equal(take(&standby), target);
+    return origin = target;
+}
+
+/* Returns 1 if the present permits the user to read the path in the snapshot, 0 if not, or -1 if it is missing. */
+static int verdict(const struct fs *fs, uint32_t snapshot, uint32_t uid, const char *path)
+{
+    struct fs_view view;
+    struct buf entries = {0}, process = {0};
+    uint64_t obstacle = 0;
+    if (!fs_delta_view_open(&view, fs, snapshot, false)) return -1;
+    const struct fs past = {.map = view.map, .extended = true, .view = true};
+    const struct place at = find(&past, path);
+    put_u64(&entries, at.dir);
+    put_slice16(&entries, at.name);
+    put_u64(&process, fs_user(uid));
+    const struct fs_old_access access = {.ino = at.ino,
+                                         .snapshot = snapshot,
+                                         .latest = latest,
+                                         .root = FS_ROOT_INO,
+                                         .rights = S_IROTH,
+                                         .process = buf_slice(&process),
+                                         .entries = buf_slice(&entries)};
+    if (at.ino) assert_int_equal(fs_find_withdrawal(fs, &past, &access, &obstacle), 0);
+    fs_view_close(&view);
+    buf_free(&entries);
+    buf_free(&process);
+    return at.ino ? !obstacle : -1;
+}
+
+/* Checks a snapshot on the standby, and on the source if that still has it. */
+#define EXPECT(snapshot, uid, path, expected)                                                                          \
+    do {                                                                                                               \
+        copy();                                                                                                        \
+        assert_int_equal(verdict(&standby, snapshot, uid, path), expected);                                            \
+        assert_int_not_equal(verdict(&source, snapshot, uid, path), !(expected));                                      \
+    } while (0)
+#define EXPECT_OPEN(snapshot, path) EXPECT(snapshot, STRANGER, path, 1)
+#define EXPECT_CLOSED(snapshot, path)                                                                                  \
+    do {                                                                                                               \
+        EXPECT(snapshot, STRANGER, path, 0);                                                                           \
+        EXPECT(snapshot, OWNER, path, 1);                                                                              \
+    } while (0)
+
+static uint32_t copy_of_small_tree(void)
+{
+    make_dir("a", OPEN);
+    make_file("a/f", OPEN);
+    make_file("g", OPEN);
+    return copy();
+}
+
+/* ---- directed tests ---- */
+
+static void test_modes_outlast_files_and_directories(void **state)
+{
+    const uint32_t first = copy_of_small_tree();
+    set_mode("g", PRIVATE);
+    set_mode("a", PRIVATE);
+    drop("g");
+    drop("a/f");
+    drop("a");
+    make_file("g", OPEN);
+    EXPECT_CLOSED(first, "g");
+    EXPECT_CLOSED(first, "a/f");
+}
+
+static void test_acls_outlast_files_and_directories(void **state)
+{
+    const uint32_t first = copy_of_small_tree();
+    deny_stranger("g");
+    deny_stranger("a");
+    drop("g");
+    drop("a/f");
+    drop("a");
+    EXPECT_CLOSED(first, "g");
+    EXPECT_CLOSED(first, "a/f");
+    EXPECT(first, COLLEAGUE, "g", 1);
+    EXPECT(first, FS_ANY_USER, "g", 0);
+}
+
+static void test_a_file_that_a_mount_may_have_open_stays_closed(void **state)
+{
+    const uint32_t first = copy_of_small_tree();
+    fs_session_add(&source, 1);
+    set_mode("g", PRIVATE);
+    drop("g");
+    EXPECT_CLOSED(first, "g");
+    fs_session_del(&source, 1);
+    EXPECT_CLOSED(first, "g");
+}
+
+static void test_a_new_private_directory_outlasts_itself(void **state)
+{
+    const uint32_t first = copy_of_small_tree();
+    make_dir("p", OPEN);
+    make_dir("p/q", OPEN);
+    move("g", "p/q/g");
+    drop("p/q/g");
+    set_mode("p", PRIVATE);
+    drop("p/q");
+    drop("p");
+    EXPECT_CLOSED(first, "g");
+    EXPECT_OPEN(first, "a/f");
+}
+
+static void test_a_namesake_outlasts_itself(void **state)
+{
+    const uint32_t first = copy_of_small_tree();
+    save("g", PRIVATE);
+    drop("g");
+    save("g", 0775);
+    drop("g");
+    save("a/f", OPEN);
+    make_dir("p", PRIVATE);
+    move("a/f", "p/f");
+    EXPECT_CLOSED(first, "g");
+    EXPECT_CLOSED(first, "a/f");
+    make_file("g", OPEN);
+    const uint32_t later = copy();
+    drop("g");
+    EXPECT_OPEN(later, "g");
+}
+
+static void test_a_file_that_returns_to_its_name_is_open_again(void **state)
+{
+    const uint32_t first = copy_of_small_tree();
+    move("g", "aside");
+    make_file("g", PRIVATE);
+    move("aside", "g");
+    EXPECT_OPEN(first, "g");
+}
+
+static void test_a_namesake_in_a_restored_directory_outlasts_itself(void **state)
+{
+    const uint32_t first = copy_of_small_tree();
+    drop("a/f");
+    drop("a");
+    make_dir("a", OPEN);
+    make_file("a/f", PRIVATE);
+    drop("a/f");
+    drop("a");
+    EXPECT_CLOSED(first, "a/f");
+}
+
+static void test_a_standby_keeps_the_rights_for_snapshots_that_the_source_lacks(void **state)
+{
+    make_file("h", OPEN);
+    const uint32_t first = copy_of_small_tree();
+    deny_stranger("g");
+    save("h", OPEN);
+    make_dir("p", PRIVATE);
+    make_dir("p/q", OPEN);
+    move("a/f", "p/q/f");
+    copy();
+    forget(&source, first);
+    set_mode("h", PRIVATE);
+    for (const char *const *path = (const char *[]){"g", "h", "p/q/f", "p/q", "p", NULL}; *path; path++) drop(*path);
+    assert_int_equal(rows_of(&source), 1);
+    EXPECT_CLOSED(first, "g");
+    EXPECT_CLOSED(first, "h");
+    EXPECT_CLOSED(first, "a/f");
+}
+
+static void test_a_file_stays_closed_while_its_deletion_is_transferred(void **state)
+{
+    struct fs_view view;
+    const uint32_t first = copy_of_small_tree();
+    make_dir("p", PRIVATE);
+    move("g", "p/g");
+    copy();
+    drop("p/g");
+    transfer((struct fs_delta){.from = origin, .to = take(&source)}, origin);
+    assert_true(fs_delta_view_open(&view, &standby, origin, false));
+    latest = &(struct fs){.map = view.map, .extended = true, .view = true};
+    assert_int_equal(verdict(&standby, first, STRANGER, "g"), 0);
+    latest = NULL;
+    fs_view_close(&view);
+}
+
+static void test_what_was_never_closed_stays_open_and_costs_nothing(void **state)
+{
+    make_file("linked", OPEN);
+    make_dir("p", PRIVATE);
+    assert_int_equal(fs_link(&source, &ctx, find(&source, "linked").ino, find(&source, "p").ino, slice_str("f"), NULL),
+                     0);
+    const uint32_t first = copy_of_small_tree();
+    save("g", OPEN);
+    copy();
+    make_file("new", PRIVATE);
+    for (const char *const *path = (const char *[]){"g", "a/f", "a", "new", "linked", "p/f", "p", NULL}; *path; path++)
+        drop(*path);
+    EXPECT_OPEN(first, "g");
+    EXPECT_OPEN(first, "a/f");
+    EXPECT_OPEN(first, "linked");
+    assert_int_equal(rows_of(&source) + rows_of(&standby), 0);
+}
+
+static void test_only_the_original_directories_and_a_new_owner_stop_the_owner(void **state)
+{
+    ctx.uid = COLLEAGUE;
+    make_dir("his", OPEN);
+    make_dir("trash", PRIVATE);
+    ctx.uid = OWNER;
+    make_file("his/f", OPEN);
+    make_file("given", OPEN);
+    const uint32_t first = copy_of_small_tree();
+    ctx.uid = COLLEAGUE;
+    move("a", "trash/a");
+    move("his", "trash/his");
+    make_dir("his", PRIVATE);
+    save("g", PRIVATE);
+    EXPECT_CLOSED(first, "a/f");
+    EXPECT_CLOSED(first, "his/f");
+    EXPECT_CLOSED(first, "g");
+    const struct fs_attr given = {.mode = PRIVATE, .uid = COLLEAGUE};
+    assert_int_equal(fs_setattr(&source, &ctx, find(&source, "given").ino, FS_SET_MODE | FS_SET_UID, &given, NULL), 0);
+    set_mode("trash/his", PRIVATE);
+    for (const char *const *path =
+             (const char *[]){"g", "given", "trash/a/f", "trash/a", "trash/his/f", "trash/his", NULL};
+         *path; path++)
+        drop(*path);
+    EXPECT_CLOSED(first, "a/f");
+    EXPECT_CLOSED(first, "g");
+    EXPECT(first, OWNER, "given", 0);
+    EXPECT(first, OWNER, "his/f", 0);
+}
+
+static void test_the_rights_go_with_the_last_snapshot_that_has_the_file(void **state)
+{
+    const uint32_t before = take(&source);
+    make_file("g", OPEN);
+    const uint32_t first = take(&source), second = take(&source);
+    set_mode("g", PRIVATE);
+    drop("g");
+    take(&source);
+    forget(&source, second);
+    assert_int_equal(verdict(&source, first, STRANGER, "g"), 0);
+    forget(&source, first);
+    assert_int_equal(rows_of(&source), 0);
+    assert_int_equal(verdict(&source, before, STRANGER, "g"), -1);
+}
+
+static void test_an_entry_with_too_many_records_is_closed(void **state)
+{
+    const uint32_t first = copy_of_small_tree();
+    for (ctx.gid = 0; ctx.gid < 2000; ctx.gid++) save("g", 0705);
+    EXPECT_CLOSED(first, "g");
+}
+
+static void test_the_previous_level_keeps_nothing(void **state)
+{
+    copy_of_small_tree();
+    source.level = LEVEL_0_13;
+    set_mode("g", PRIVATE);
+    drop("g");
+    assert_int_equal(rows_of(&source), 0);
+}
+
+/* ---- random histories ---- */
+
+static const char *const PATHS[] = {"a", "b", "f", "g", "a/a", "a/f", "a/g", "b/a", "b/f", "a/a/f", "b/a/f"};
+enum { PATH_COUNT = sizeof PATHS / sizeof *PATHS };
+
+/* Returns a bit for each path that is closed. */
+static uint32_t closed_paths(const struct fs *fs, uint32_t snapshot)
+{
+    uint32_t closed = 0;
+    for (unsigned i = 0; i < PATH_COUNT; i++) closed |= (uint32_t)(verdict(fs, snapshot, STRANGER, PATHS[i]) == 0) << i;
+    return closed;
+}
+
+static void remove_and_compare(const char *path, uint64_t seed, unsigned *checked)
+{
+    uint32_t before[STEPS + 1] = {0};
+    for (uint32_t id = 1; id <= origin; id++) before[id] = closed_paths(&source, id);
+    if (try_remove(path)) return;
+    for (uint32_t id = 1; id <= origin; id++) {
+        const uint32_t opened = before[id] & ~closed_paths(&source, id);
+        if (opened) fail_msg("seed %d: removing %s opens %s in %u", (int)seed, path, PATHS[__builtin_ctz(opened)], id);
+        *checked += before[id] != 0;
+    }
+}
+
+static void copy_and_compare(uint64_t seed)
+{
+    copy();
+    for (uint32_t id = 1; id < origin; id++) {
+        const uint32_t opened = closed_paths(&source, id) & ~closed_paths(&standby, id);
+        if (opened) fail_msg("seed %d: the standby opens %s in %u", (int)seed, PATHS[__builtin_ctz(opened)], id);
+    }
+}
+
+static void test_no_removal_opens_anything(void **state)
+{
+    const uint64_t seeds = getenv("QFS_SEEDS") ? strtoull(getenv("QFS_SEEDS"), NULL, 0) : SEEDS;
+    unsigned checked = 0;
+    for (uint64_t seed = 1; seed <= seeds; seed++) {
+        struct prng rng;
+        struct fs_snapshot old;
+        prng_seed(&rng, seed);
+        for (unsigned step = 0; step < STEPS; step++) {
+            const char *path = PATHS[prng_below(&rng, PATH_COUNT)], *other = PATHS[prng_below(&rng, PATH_COUNT)];
+            const bool is_directory = path[strlen(path) - 1] < 'f';
+            const uint32_t mode = prng_chance(&rng, 25) ? PRIVATE : OPEN;
+            const uint64_t choice = prng_below(&rng, 100);
+            if (choice < 35)
+                try_make(path, is_directory ? S_IFDIR | mode : S_IFREG | mode);
+            else if (choice < 45)
+                try_chmod(path, mode);
+            else if (choice < 65 && is_directory == (other[strlen(other) - 1] < 'f'))
+                try_move(path, other);
+            else if (choice < 92)
+                remove_and_compare(path, seed, &checked);
+            else if (choice < 98)
+                copy_and_compare(seed);
+            else if (fs_snapshot_next(&source, (uint32_t)prng_below(&rng, origin + 1), &old) && old.id != origin)
+                forget(&source, old.id);
+        }
+        teardown(state);
+        setup(state);
+    }
+    assert_true(checked > seeds);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(test_##name, setup, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(modes_outlast_files_and_directories),
+        TEST(acls_outlast_files_and_directories),
+        TEST(a_file_that_a_mount_may_have_open_stays_closed),
+        TEST(a_new_private_directory_outlasts_itself),
+        TEST(a_namesake_outlasts_itself),
+        TEST(a_file_that_returns_to_its_name_is_open_again),
+        TEST(a_namesake_in_a_restored_directory_outlasts_itself),
+        TEST(a_standby_keeps_the_rights_for_snapshots_that_the_source_lacks),
+        TEST(a_file_stays_closed_while_its_deletion_is_transferred),
+        TEST(what_was_never_closed_stays_open_and_costs_nothing),
+        TEST(only_the_original_directories_and_a_new_owner_stop_the_owner),
+        TEST(the_rights_go_with_the_last_snapshot_that_has_the_file),
+        TEST(an_entry_with_too_many_records_is_closed),
+        TEST(the_previous_level_keeps_nothing),
+        TEST(no_removal_opens_anything),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
