@@ -4,6 +4,7 @@ util_sources = files(
   'descendants.c',
   'fatal.c',
   'file.c',
+  'group_probe.c',
   'interrupt.c',
   'listing.c',
   'lz4_block.c',
@@ -21,7 +22,6 @@ util_sources = files(
   'suspend.c',
   'text.c',
   'unpack.c',
-  'witness.c',
 )
 util_deps = [base_dep, lz4, zlib, zstd, dependency('liblzma'),
   meson.get_compiler('c').find_library('bz2', kwargs: bundled), dependency('libutf8proc', kwargs: bundled)]

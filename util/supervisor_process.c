@@ -16,7 +16,7 @@
 #include "util/supervisor_plan.h"
 #include "util/supervisor_spawn.h"
 #include "util/suspend.h"
-#include "util/witness.h"
+#include "util/group_probe.h"
 #include "util/now.h"
 
 #define TICK_MS       50
@@ -29,10 +29,10 @@ struct supervision {
     struct supervisor__shared *shared;
     struct supervisor_plan plan;
     struct supervisor__command command;
-    struct witness witness;  /* in the shell's job, if the caller passes signals on */
-    int caller, signals;     /* `caller` is -1 after the order to stop */
-    int stop_signal;         /* the last request to stop that was passed on, or 0 */
-    unsigned empty_searches; /* in a row; a single search can miss a process */
+    struct group_probe probe; /* in the shell's job, if the caller passes signals on */
+    int caller, signals;      /* `caller` is -1 after the order to stop */
+    int stop_signal;          /* the last request to stop that was passed on, or 0 */
+    unsigned empty_searches;  /* in a row; a single search can miss a process */
     uint64_t survey_at;
     char outputs[2][PATH_MAX]; /* the names of the command's stdout and stderr in /proc */
     struct supervisor__lifeline lifelines[LIFELINES_MAX];
@@ -99,7 +99,7 @@ static struct descendants followed(const struct supervision *s)
     struct descendants list = descendants_of(getpid());
     size_t kept = 0;
     for (size_t i = 0; i < list.count; i++) {
-        if (list.pids[i] == s->witness.pid) continue;
+        if (list.pids[i] == s->probe.pid) continue;
         if (!supervisor_plan_spares_daemons(&s->plan) || !is_daemon(s, list.pids[i])) list.pids[kept++] = list.pids[i];
     }
     list.count = kept;
@@ -213,7 +213,7 @@ static void pass_signals(struct supervision *s)
         if (number != SUPERVISOR__RELAY && number != SIGCHLD)
             pass_signal(s, number, info.ssi_code != SI_USER);
         else if (info.ssi_code == SI_QUEUE && info.ssi_int > 0 && info.ssi_int < NSIG)
-            pass_signal(s, info.ssi_int, witness_saw(&s->witness, info.ssi_int));
+            pass_signal(s, info.ssi_int, group_probe_saw(&s->probe, info.ssi_int));
     }
 }
 
@@ -297,9 +297,9 @@ static void run_command(struct supervision *s, bool is_first)
     name_outputs(s);
     if (s->plan.kind != SUPERVISE_LOCKED) close_unused(s, is_first);
     if (s->plan.kind != SUPERVISE_TASK && s->command.in_job && s->command.group)
-        witness_start(&s->witness, s->command.group);
+        group_probe_start(&s->probe, s->command.group);
     supervise(s);
-    witness_stop(&s->witness);
+    group_probe_stop(&s->probe);
 }
 
 static bool receive_task(const struct supervisor *self, struct supervisor_options *options, struct buf *request)
