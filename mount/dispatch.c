@@ -14,6 +14,15 @@
 #include "mount/pid_file.h"
 #include "mount/quickstat.h"
 
+/* Takes the reply to a request's operation. The steps have this order:
+ *
+ *   1. The kernel's node ids are restored, because the request may be sent again, and its handler expects them.
+ *   2. Fencing and the replay of inotify events may fail the request, or park it to send it again. This precedes all
+ *      bookkeeping, so that nothing is learned from a reply that the program does not get.
+ *   3. Features note what the cluster has said. Only then is ENOENT replaced for a removed file that is still in use.
+ *   4. A change that has taken effect is recorded before the program hears of it, so that the ledger has it if this
+ *      process crashes. From here on, a signal must not turn the request into EINTR.
+ *   5. The guard of pid files may send the request again. Otherwise its handler finishes it. Either may free it. */
 static void on_done(struct kv_call *call, const struct kv_reply *reply)
 {
     struct request *r = call->arg;
@@ -67,6 +76,16 @@ static bool is_below_root(const struct mount *m, const struct kv_op *op)
     return dir != fs_untagged(m->root.ino) && dir != FS_ROOT_INO && (dir & ~(uint64_t)UINT32_MAX) != FS_INO_END / 2;
 }
 
+/* Sends a request's operation. The steps have this order:
+ *
+ *   1. Three features may take the request over: the wait for the mount's root, fencing, and the guard of pid files.
+ *      Each fails it, or calls this function again later. They come first, because nothing has to be undone yet.
+ *   2. A change is announced to inotify's hints and to the names that the kernel may cache. That must precede the call,
+ *      which can complete at once.
+ *   3. The call is filled in. The earlier steps use the kernel's node ids, which now become inode numbers.
+ *   4. What the mount itself refuses goes through on_done(), so that it ends like any other call.
+ *   5. The operation goes to the cache. A change for an NFS client and the deletion of a journal are written through,
+ *      because their callers take the reply as proof of durability. */
 void mount__send(struct request *r)
 {
     struct mount *m = r->m;

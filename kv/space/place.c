@@ -1,4 +1,20 @@
-/* place.c - see place.h. */
+/* place.c - see place.h.
+ *
+ * This file connects three parts: place_view.h collects what the members report, place_plan.h decides, and budget.h
+ * calculates the space. It has two activities.
+ *
+ * Every node runs kv__place_tick() once a second. That counts how long each member has been silent, and tells the Raft
+ * node how many copies to keep, because each node decides by itself when to drop one.
+ *
+ * Only the leader runs rounds, in run_round():
+ *
+ *   1. survey() updates the view, and calculates the balance of space.
+ *   2. The round ends there if operations of the previous one are still in flight, so that no decision is made twice.
+ *   3. mark_members() proposes what has changed about the members, such as that one has been silent for too long.
+ *   4. plan_decide() chooses the operations on bands, and propose_action() sends each through the log.
+ *
+ * A survey visits every band, which is too slow for each write. Admission therefore uses the balance of the last
+ * survey, less the bytes that have been added since. */
 #include "kv/space/place.h"
 
 #include <inttypes.h>
