@@ -93,8 +93,8 @@ Unmount with *umount*(8), or as an ordinary user with *fusermount3 -u*. During a
 	The time limit for an operation on a soft mount. The default is 30s.
 
 *wait*=_TIME_
-	How long to wait for the cluster when mounting. The default is 60s, or 2s with *bg*. With *exclusive*, a given
-	_TIME_ is also how long to wait for the holder to unmount.
+	How long to wait for the cluster when mounting. The default is 60s, or 2s with *bg*. If you give this option
+	together with *exclusive*, the mount also waits this long for another holder of the volume to unmount.
 
 *exclusive*
 	Take the volume that contains the mounted directory; see SERVICES.md. A mount that loses the volume exits with code
@@ -108,27 +108,7 @@ Unmount with *umount*(8), or as an ordinary user with *fusermount3 -u*. During a
 	cluster is unavailable. After 2.5 seconds of silence, they get the attributes and the free space that the mount
 	last knew, also after a boot. To test whether a mount works, list it with *ls*(1) instead.
 
-	Old attributes go only to systemd, shells and programs that merely examine a mount, such as *df*, *ls*, *test*
-	and *stat* without a format. Others, such as *chmod*, *rsync* and *stat -c %a*, wait for the real ones. A script
-	should therefore not take a mode from *ls* or plain *stat*, and should list the mount before it deletes by *df*.
-
-	Calls that use the files still wait, and are checked against the real permissions when the cluster is back. A
-	user whom the last known permissions exclude can get EACCES at once.
-
-	Mount as root, outside any container, to get these quick replies for all users. Programs outside the mount's PID
-	namespace do not get them. Without CAP_SYS_PTRACE, only root and the mount's owner get them, and their
-	*access*(2) and *chdir*(2) of the mount point follow the last known permissions. If the mount lacks that
-	capability or CAP_SYS_ADMIN, you may be unable to kill the second of two programs that wait for the same name;
-	kill the first one too.
-
-	Mount a sub-directory (_CLUSTER_:/_PATH_) instead of binding it. A bind mount is an empty directory until the
-	cluster answers, so *rsync --delete* would empty a mirror. The option covers one in the mount's own mount
-	namespace. Its entry in /etc/fstab needs *\_netdev*, *nofail* and a source without symbolic links.
-
-	The option covers neither a bind mount of a file, nor another filesystem that is mounted below the mount point.
-	Use a symbolic link instead. Without the cluster, either kind of entry in /etc/fstab blocks systemd when it reloads.
-
-	The replies are stored in /var/cache/quorumfs, ~/.cache/quorumfs or _DIR_/last-known, and may be deleted.
+	See *QUICK REPLIES* for the limits.
 
 	The default is *noquickstat*, but *quorumfs init* and *join* set *quickstat*.
 
@@ -176,6 +156,34 @@ Unmount with *umount*(8), or as an ordinary user with *fusermount3 -u*. During a
 	Append log messages to _FILE_. The default is syslog with the facility daemon, or standard error in
 	the foreground.
 
+# QUICK REPLIES
+
+With *quickstat*, only programs that merely look at the mount point get its last known attributes. These are systemd,
+shells, *df*, *ls*, *test*, and *stat* without a format. Programs that might copy an old mode, such as *chmod*, *rsync*
+and *stat -c %a*, wait for the cluster. So do all calls that use files, which are checked against the real permissions
+once the cluster is back. A user whom the last known permissions exclude can get EACCES at once.
+
+A script can therefore get old values during an outage. It should not take a mode from *ls* or plain *stat*. Before it
+deletes files because of *df*, it should list the mount with *ls*, which waits for the cluster.
+
+Mount as root, outside any container, so that all users get quick replies. Other mounts have these limits:
+
+- Programs outside the mount's PID namespace get no quick replies.
+- Without CAP_SYS_PTRACE, only root and the mount's owner get them. For these two, *access*(2) and *chdir*(2) of the
+  mount point then follow the last known permissions.
+- Without CAP_SYS_PTRACE or CAP_SYS_ADMIN, a program may be impossible to kill while it waits for the same name as
+  another. Kill both.
+
+To show a directory at a second place, mount it with _CLUSTER_:/_PATH_ instead of binding it. Until the cluster answers,
+a bind mount appears as an empty directory, so *rsync --delete* would empty a mirror of it. If you do bind a directory,
+it gets quick replies only in the mount's own mount namespace. Its entry in /etc/fstab needs *\_netdev*, *nofail* and a
+source without symbolic links.
+
+There are no quick replies for a bind mount of a file, or for another filesystem that is mounted below the mount point.
+If /etc/fstab has such an entry, a reload of systemd blocks during an outage. Use a symbolic link instead.
+
+The last known replies are stored in /var/cache/quorumfs, ~/.cache/quorumfs or _DIR_/last-known, and may be deleted.
+
 # RESCUED CHANGES
 
 A file that an interrupted write-back mount saves in lost+found has its latest name, its owner, its mtime, its new
@@ -188,10 +196,11 @@ After a rescue:
 - The log names every affected path.
 - Open descriptors of those files return EIO. So does the next *fsync* on the mount, once the files are
   saved, and the first *fsync* of each affected file or directory.
-- A file that lost data or a *fallocate* cannot replace a good one. On that mount, renaming or linking it, or renaming
-  a directory above it, fails with EIO until the file is emptied, overwritten completely or removed. A file that lost
-  only a change of attributes is blocked until they are set again.
-- The first rename of a directory that lost changes, or of one above it, also fails with EIO.
+- An incomplete file must not replace a good one, as when an editor renames its temporary file. If a file has lost data
+  or a *fallocate*, renaming or linking it on that mount therefore fails with EIO. So does renaming a directory above
+  it. This ends when you empty the file, overwrite it completely or remove it.
+- If a file has lost only a change of attributes, the same calls fail until you set those attributes again.
+- If a directory has lost changes, the first attempt to rename it, or a directory above it, fails with EIO.
 
 # CRASHES AND UPGRADES
 
@@ -206,9 +215,11 @@ the unlinked files that are open, except with O\_PATH. The mount loses its locks
 
 - Its session has expired.
 - It had more than about 70,000 locks.
-- Write-back changes, refused pages of a mapping, or pages in flight may have been lost.
+- Data may have been lost in the crash. That means unsent write-back changes, or pages of a mapping that the cluster had
+  refused or not yet stored.
 
-Stores to a mapping go to _lost+found_ if another mount has changed the file since the pages were loaded. The log
+After a crash, the new process cannot tell which bytes of a mapped page a program has changed. If another mount has
+changed the file since the page was loaded, the program's changes therefore go to _lost+found_. The log
 then names the file, and its descriptors return EIO.
 
 If a crash may have lost write-back changes, the log says so, and *fsync* fails once for each descriptor that
@@ -233,11 +244,12 @@ mounts can therefore get times in the wrong order.
 
 *st\_blocks* is the number of bytes written or reserved, rounded up to 512.
 
-The offset of a directory entry stays valid after reopening and after deletions. If its name has been deleted, a
-listing can start over on another mount, or after a crash or eviction.
+A position from *telldir*(3) stays valid after the directory is reopened, and after entries are deleted. If the entry
+at that very position has been deleted, only this mount remembers its place. The listing then starts over if it
+continues on another mount, after a crash of this one, or after the cache has dropped that record.
 
-When *chown*, *truncate*, *fallocate*, *copy\_file\_range* or a write through the page cache clears the set-id bits,
-that can undo a simultaneous *chmod* on another mount.
+Some calls clear a file's set-id bits: *chown*, *truncate*, *fallocate*, *copy\_file\_range*, and a write through the
+page cache. If another mount runs *chmod* on that file at the same moment, its change can be undone.
 
 # SIGNALS
 

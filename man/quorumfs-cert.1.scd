@@ -33,18 +33,22 @@ quorumfs-cert - create, renew and revoke TLS identities
 	role admin.
 
 *cert revoke --machine* _ID_ | [*--ca* _DIR_] *--name* _NAME_
-	Revoke a machine with all its identities and tokens. A name that several machines have had is refused. *--ca*
-	adds all that this CA has issued to _NAME_, even those that have never connected.
+	Revoke a machine with all its identities and tokens. A name that several machines have had is refused. With *--ca*,
+	also revoke every identity that this CA has issued to _NAME_, even if it has never connected.
 
 *cert list* [*--machines*]
 	Print the revoked certificates, or the machines and their ids.
 
-One wrong clock cannot replace good certificates. A node reissues identities that have expired or are dated in the
-future when it starts or its clock is corrected, and a revocation still applies to them.
+A node whose clock alone is wrong does not replace valid certificates. If an identity has really expired, or is dated in
+the future, the node reissues it when it starts or when its clock is corrected. A revoked identity stays revoked.
 
-Revoking a machine ends the identities that it got when it joined, and all that were issued to its name or written to
-its *tls* directory as *node.pem*, *admin.pem* or *mount.pem*. A later identity is valid, so *cert issue* can admit
-the name again.
+Revoking a machine ends these identities:
+
+- those that it got when it joined;
+- all that were issued to its name;
+- those that were written to its *tls* directory as *node.pem*, *admin.pem* or *mount.pem*.
+
+An identity that is issued after the revocation is valid, so *cert issue* can admit the same name again.
 
 # EXAMPLES
 

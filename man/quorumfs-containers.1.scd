@@ -24,8 +24,8 @@ quorumfs-containers - provide volumes to Docker, Podman and Kubernetes
 The Helm chart runs these commands in its pods; see CONTAINERS.md.
 
 *pod setup* *--namespace* _NAME_ [*--members* _LIST_]
-	Unless a Node has the label quorumfs/member, create the Secret quorumfs-ca and label the first members. A new CA
-	replaces the identities of all volumes.
+	Unless a Node has the label quorumfs/member, create the Secret quorumfs-ca and label the first members. If it
+	creates a new CA, all volumes get new identities.
 
 *pod prepare* *--namespace* _NAME_ *--node* _NAME_ *--state* _DIR_
 	Write the identities and settings of this Node's member. A missing Secret is restored from _DIR_.
@@ -49,8 +49,8 @@ The Helm chart runs these commands in its pods; see CONTAINERS.md.
 
 *provisioner* _DIR_ [*--kubeconfig* _FILE_] [*--interval* _TIME_] [*--keep-deleted* _TIME_] [*--once*] [*--timeout* _TIME_]
 	Give each Kubernetes claim of the class *quorumfs* a volume in _DIR_, which is inside a mount, and create that
-	class if it is missing. With *--once* it exits when no further step is possible, with code 1 if a problem
-	remains.
+	class if it is missing. With *--once*, it handles the present claims and exits. The exit code is then 1
+	if one of them still has a problem.
 
 	It runs *kubectl* 1.24 or later, or *k3s kubectl*. Without *--kubeconfig* it uses the usual files or the service
 	account of its pod.
@@ -59,8 +59,8 @@ The Helm chart runs these commands in its pods; see CONTAINERS.md.
 	with a *selector*, a *dataSource*, a *volumeAttributesClassName* or the mode *Block* are refused, and those of a
 	volume populator are left alone.
 
-	With *--keep-deleted*, the files of a volume in _DIR/.removed_ are deleted _TIME_ after the move or the last
-	change of its top directory, unless a PersistentVolume refers to it.
+	The volume of a deleted claim moves to _DIR/.removed_. With *--keep-deleted*, its files are deleted _TIME_ later. A
+	change of its top directory starts that time again. A volume that a PersistentVolume refers to is kept.
 
 # EXAMPLES
 

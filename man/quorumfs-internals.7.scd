@@ -18,8 +18,9 @@ further twelfth of its size for the log's overhead.
 
 ## Full disks
 
-If another program or a quota of the filesystem has filled a member's disk, the member counts as faulty. Any other
-full member limits the space of the cluster. Space for which a filesystem has no inodes counts as taken.
+If the cluster's own data fills a member's disk, the cluster is full. If another program or a quota of the filesystem
+fills it, the member counts as faulty instead, and the others continue without it. A filesystem that has no free inodes
+counts as full.
 
 *Compaction* frees deleted data late, so a disk holds up to about twice the live data until it is nearly full. Writes
 that need the space wait for it.
@@ -30,13 +31,19 @@ them.
 
 ## The reserve for keys
 
-While disks, memory or a quota refuse files, each volume still takes small keys over HTTP. Such a key has a value of
-at most 4 KiB and, if it is new, at most eight components. A shortage allows 256 such keys, and more for transactions
-that take or check a lock. Deleting a key over HTTP allows another, unless a snapshot has it. Locking or releasing an
-existing key takes nothing from the reserve.
+Programs such as Patroni and Vault must be able to elect a leader while the cluster is full. Each volume therefore has a
+reserve, which takes small keys over HTTP while disks, memory or a quota refuse files. Such a key has a value of at most
+4 KiB. If it is new, its name has at most eight components.
 
-A new session or lock needs ordinary space once the volume has 1,024 of either. So do ordinary puts while mounts hold
-256 deleted files of the volume, or while the metadata cannot grow at all.
+The reserve takes 256 different keys during one shortage. Transactions that take or check a lock may use more. Deleting
+a key over HTTP makes room for another, unless a snapshot has the deleted one. Locking or releasing an existing key takes
+nothing from the reserve.
+
+The reserve does not cover these requests:
+
+- a new session if the volume has 1,024 sessions, or a new lock if it has 1,024 locks;
+- an ordinary put while mounts keep 256 deleted files of the volume open;
+- an ordinary put while the metadata cannot grow at all.
 
 ## Faulty disks
 
@@ -44,47 +51,54 @@ A bad sector costs its page of 4 KiB, and only if no other member has that data.
 everything else while its data moves away.
 
 If a node's other data disks cannot take the data of a faulty one, it uses *--data*, but leaves half of that
-filesystem free. Reads of data that only the faulty disk has wait, or fail with EIO if this node serves them,
-and the member cannot be removed without *--force*.
+filesystem free. Some data may exist only on the faulty disk. A read of it fails with EIO if it goes to that node, and
+waits if it goes to another. While there is such data, the member cannot be removed without *--force*.
 
 An idle data disk gets no requests, so it can spin down. A disk that dies meanwhile is noticed at its next use
 or scrub.
 
 ## Rebuilding a node
 
-A rebuild needs a quorum without the empty node. In a cluster of two or four, half of the voters are enough if one of
-them has remained the leader since before the loss.
+A rebuild needs a quorum without the empty node. A cluster of two or four voters has an exception. Half of
+the voters are enough there, if one of them was the leader when the data was lost and has stayed the leader.
 
 If the new disk is too small, the node continues after you add space or delete files.
 
 ## Defragmentation
 
 The leader rewrites ranges that consist of many small pieces, at up to 50 MiB/s and without changing the file. It
-pauses during a backup and while space is short, and normally skips data that a snapshot has. Files that share data
-each get their own copy, but only if *df* shows more space available than used.
+pauses during a backup and while space is short, and normally skips data that a snapshot has. Rewriting
+data that several files share gives each its own copy, so the leader does that only if *df* shows more space available
+than used.
 
-The leader also fills holes that contain no aligned block of 4 KiB. The zeros count in *du* and in quotas, but never
-exceed a quota.
+The leader also fills tiny holes with zeros. A hole is tiny if it covers no whole, aligned block of 4 KiB. The zeros
+count in *du* and in quotas, but never exceed a quota.
 
-With parity, an overwritten, truncated or punched part of a write keeps its space until the leader has moved the rest.
-That may wait until space is short, and less than a sixteenth of a write is not reclaimed.
+With parity, the bytes of one write are freed only together. If a program overwrites or removes a part of them, the
+leader must first move the rest elsewhere. It may wait with that until space is short, and it does not do so to regain
+less than a sixteenth of a write.
 
 In *status --json*, the leader's *defrag\_pending* is 0 when it has finished.
 
 # KEPT PAGES
 
-"Mappings when space runs out" in SEMANTICS.md has the main rule. A mount also keeps a page whose write has timed out
-on a soft mount, or has failed because the session expired. After a timeout, other clients see the older contents, and
-their changes replace the kept bytes. A write that repeats a byte's old value can be missed.
+If the cluster refuses a page of a mapping for lack of space, the mount keeps it in memory. "Mappings when space runs
+out" in SEMANTICS.md describes that.
+
+A mount also keeps a page whose write has timed out on a soft mount, or has failed because the session expired. After a
+timeout, other clients can still use the file. They see the older contents, and the bytes that they change replace the
+kept ones. If they write a byte with the value that it had before, the mount may not notice, and then stores its own.
 
 Other clients can list and rename a file with kept pages, and change its attributes. A closed SQLite or LMDB database
 still opens on another machine if only its -shm or lock file had kept pages.
 
 *snapshot create*, *backup*, *standby sync*
-	These copy the committed contents, and name the files in a warning. A later backup of that snapshot may not warn.
+	These copy the files without their kept pages, and name them in a warning. A later backup of such a snapshot lacks
+	the pages too, but may not warn.
 
 *undelete --replace*, *member ok-to-stop*
-	A rollback discards kept pages, and its undo snapshot lacks them. *ok-to-stop* objects for the mount's machine.
+	A rollback discards kept pages, and its undo snapshot lacks them. *ok-to-stop* fails for a machine whose mount keeps
+	pages.
 
 *down*, *leave*, *service suspend*, and a remount by *init* or *join*
 	These check only this machine for kept pages.

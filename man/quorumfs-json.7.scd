@@ -15,18 +15,35 @@ This page describes the larger objects. The page of each other command describes
 
 ## status
 
-In JSON, *slow* lists slow links and disks that do not change the verdict. Each member has *links*, with the
+The field *slow* lists slow links and disks that do not change the verdict. Each member has *links*, with the
 *peer*, *state*, *bytes\_per\_second* and *backlog\_seconds* of each.
 
-Each member has the values of its scrub metrics in *scrub\_\** fields, and also *missing\_bytes*,
-*refill\_seconds*, *behind\_seconds* and *file\_data*. The last is *complete*, *checking*, *refilling*,
-or *incomplete* if no member has the rest.
+Each member has the values of its scrub metrics in *scrub\_\** fields, and also *missing\_bytes*, *refill\_seconds* and
+*behind\_seconds*. Its field *file\_data* is *complete*, *checking*, *refilling* or *incomplete*. The last means that
+it lacks data which no other member has either.
+
+These fields of a member describe a shortage:
+
+shortage
+	What is short: none, bytes, inodes or memory.
+
+shortage\_level
+	How short its disks are. With none or low, everything works. With full, the member takes no new data. With
+	exhausted, its log cannot grow. With blocked, it stores nothing.
+
+shortage\_cause
+	Who uses the space: cluster, residents, others or unknown. The value residents means that other programs use
+	as much as usual, and others that they use more than usual.
+
+shortage\_disk
+	0 for the data directory, or the number of a data disk. It is absent if the shortage concerns all disks.
 
 ## copies
 
 With *--dry-run --json*, *copies*, *parity* and *member* print the objects *before* and *after*, each with
 *size\_bytes*, *available\_bytes*, *copies*, *voters*, *survives*, *data\_columns*, *parity\_columns*,
-*stored\_bytes* (on all disks), *limit\_bytes* (the most old data that fits) and *unbacked\_bytes* (reserved by *fallocate*(2), but without space).
+*stored\_bytes* (on all disks), *limit\_bytes* (the most old data that fits) and *unbacked\_bytes* (reserved by
+*fallocate*(2), but without space).
 
 Otherwise the JSON object has the following fields. *status --json* has it in the field *copies*.
 
@@ -34,12 +51,13 @@ Otherwise the JSON object has the following fields. *status --json* has it in th
 	The settings; *copies* is the number that is now in effect
 
 *survives*, *size\_bytes*, *available\_bytes*
-	How many more members can lose their disks, the capacity for file data, and the part that is free without any
-	wait
+	How many more members can lose their disks; the capacity for file data; and the space that a write can take at
+	once, without waiting for snapshots to be deleted or logs to be compacted
 
 *bytes\_by\_copies*, *volume\_columns\_by\_copies*
-	File data with 0, 1, 2 and so on reachable copies, and the part of it that *parity on --volumes* has coded.
-	Columns count as the copies that survive as many losses.
+	The first is an array with the bytes of file data that have 0, 1, 2 and more reachable copies. Data with one parity
+	column counts as two copies, and with two as three. The second array has the part of those bytes that is coded
+	because of *parity on --volumes*.
 
 *short\_bytes*, *moving\_bytes*, *move\_bytes\_per\_second*, *obstacle*
 	Data that lacks a copy or column, data that has yet to be copied, the recent speed, and why that cannot finish, or null
@@ -72,10 +90,10 @@ path, bytes, inodes
 	The totals. Each entry of *directories* has the same fields and *depth*. Each of *users* has *user* and *uid*.
 
 quotas
-	Each of those quotas, however little is used, with *kind*, *name*, *id*, *limit\_bytes*, *limit\_inodes* and
-	*limit\_retained\_bytes*. The tree accounts for *bytes*, *inodes*, *excess\_bytes*, *xattr\_bytes* and
-	*further\_names*. The rest is in *elsewhere\_bytes*, *elsewhere\_inodes*, *deleted\_bytes*, *deleted\_inodes* and
-	*retained\_bytes*.
+	Each quota that applies to the directory, however little of it is used, with *kind*, *name*, *id*, *limit\_bytes*,
+	*limit\_inodes* and *limit\_retained\_bytes*. What the directory's own tree uses of the quota is in *bytes*,
+	*inodes*, *excess\_bytes*, *xattr\_bytes* and *further\_names*. The rest is in *elsewhere\_bytes*,
+	*elsewhere\_inodes*, *deleted\_bytes*, *deleted\_inodes* and *retained\_bytes*.
 
 deleted\_open\_bytes, deleted\_open, freeing\_bytes, used\_bytes
 	Only for the root: deleted files that are still open, their *bytes* and *inodes* for each *mount*, deleted files
@@ -140,8 +158,8 @@ kept\_bytes
 	The pages of mappings that the cluster has refused, and that the mount keeps in memory.
 
 refused\_writes, last\_refused\_write\_us
-	The requests that failed with ENOSPC or EDQUOT, and the time since the last one that may concern the caller, or
-	null.
+	The number of requests that have failed with ENOSPC or EDQUOT, and the time since the last such failure. That time
+	ignores failures that cannot concern the caller, and is null if there was none.
 
 late\_changes, rescued\_changes, rescued\_files
 	The results of interrupted write-back; see CACHING.md.

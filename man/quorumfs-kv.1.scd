@@ -17,8 +17,9 @@ A _VALUE_ of "-" is read from standard input, and @_FILE_ is read from a file. W
 literal leading @. Put "--" before a value that starts with a hyphen.
 
 *put*, *cas* and *txn* store a value in a new file that takes the place of the old one, so open descriptors keep the
-old value. The new file has the same owner, mode, flags, ACL and extended attributes, except capabilities. A file that
-has several names, a lock, or a mount that still manages its locks is overwritten instead.
+old value. The new file has the same owner, mode, flags, ACL and extended attributes, except capabilities. If the file
+has hard links or is locked, it is overwritten in place instead. That also happens while a mount that has recently
+locked the file still manages its locks.
 
 # COMMANDS
 
@@ -39,10 +40,11 @@ has several names, a lock, or a mount that still manages its locks is overwritte
 	exist.
 
 *kv list* [_PREFIX_] [*-l*] [*--values*] [*-0*] [*--from* _KEY_] [*--to* _KEY_] [*--limit* _N_]
-	List keys in byte order. The range includes *--from* and excludes *--to*. *-l* adds sizes, and *-0* or *--null*
-	ends each entry with a NUL byte. *--values* adds each value, and quotes keys and values as in a
-	transaction; with *-0*, both are unquoted and end with a NUL. Each value is read separately, and one of
-	more than 4 MiB ends the listing with an error.
+	List keys in byte order. The range includes *--from* and excludes *--to*. *-l* adds sizes. *-0* or *--null* ends each
+	entry with a NUL byte.
+
+	*--values* adds each value. Keys and values are then quoted as in a transaction. With *-0*, they are not quoted, and
+	each ends with a NUL. Each value is read separately, and one of more than 4 MiB ends the listing with an error.
 
 *kv watch* [_PREFIX_] [*--exact*] [*-0*] [*--from* _REVISION_] [*--limit* _N_]
 	Print changes as they happen, or starting at _REVISION_. *--exact* watches one key.
@@ -50,9 +52,9 @@ has several names, a lock, or a mount that still manages its locks is overwritte
 *kv watch* _PREFIX_ [*--exact*] [*--limit* _N_] [*--grace* _TIME_] -- _COMMAND_ [_ARGUMENT_...]
 	Run _COMMAND_ at the start and after changes, without a shell and with empty input. A failed run is reported, and
 	the watch continues. *--limit* ends it after _N_ runs, with code 1 if the last one failed. Give '' as _PREFIX_ to
-	watch all keys. A run lasts until its background processes have ended too, but at most *--grace* (30s) longer
-	than the command. If the watch gets a signal, it passes it to all processes of the current run, and ends those
-	that remain after *--grace*.
+	watch all keys. After the command has ended, the watch waits for its background processes, for at most *--grace*
+	(30s). If the watch gets a signal, it passes it to all processes of the current run, and ends those that remain
+	after *--grace*.
 
 *kv txn* [_FILE_] [*--encoding* _NAME_]
 	Run a transaction from _FILE_ or standard input. The script is UTF-8 unless a byte order mark or
@@ -83,8 +85,9 @@ place of that value. The transaction was still applied.
 A watch without *--from* reports every change requested after it began, and possibly some from just
 before. Writes that a write-back mount has merged are one change.
 
-Each node keeps about the last 250,000 events with short keys, starting from when it loaded its state. Renaming a
-directory with more than 4,096 keys, or as many other objects, below it also restarts this history.
+Each node keeps about the last 250,000 events with short keys, starting from when it loaded its state. That history also
+starts again after the rename of a large directory, which is one with more than 4,096 keys or more than 4,096 other
+objects below it.
 
 # HTTP GATEWAY
 
@@ -109,9 +112,9 @@ file that the message names.
 	it, replace or delete the file, and restart the gateway.
 
 *--node-name* _NAME_
-	The name of this machine in sessions. Gateways renew the sessions without a TTL that have their name, so no
-	two machines may be given the same one. The default is the host name, and /etc/machine-id then tells machines
-	of one name apart.
+	The name of this machine in sessions. A gateway keeps alive every session that has its name and no TTL. Never give
+	the same name to two machines. The default is the host name. That is safe even if two machines have the same one,
+	because the gateway then also compares /etc/machine-id.
 
 # OPTIONS
 

@@ -21,8 +21,8 @@ The command and all its descendants are stopped if the lock is no longer confirm
 environment is greater than that of every earlier holder. INT, QUIT and TERM are passed to all descendants, and HUP,
 USR1 and USR2 to those in the command's process group. Ctrl-Z suspends the command, which keeps the lock.
 
-As under *flock*(1), the command inherits the caller's descriptors, limits, ignored signals and terminal. SIGSTOP
-keeps *quorumfs lock* from confirming its lock, and so ends the command.
+As under *flock*(1), the command inherits the caller's descriptors, limits, ignored signals and terminal. Do not
+stop *quorumfs lock* with SIGSTOP. It can then no longer confirm its lock, so the command is ended.
 
 The exit code is that of the command, 128 plus the signal that ended it, or 126 or 127 if it could not be run. It is 3 if
 the lock was lost.
@@ -32,9 +32,11 @@ the lock was lost.
 	cluster does not reply. The default is to wait forever.
 
 *--once-per* _DURATION_
-	Skip the command, and exit with 0, if it has recently succeeded on any machine. A run is recent if it was
-	requested less than about _DURATION_ ago. The machines' clocks need not agree. The record is an attribute of
-	_FILE_, so use one file for each job. The caller must be allowed to write it.
+	Skip the command, and exit with 0, if a run has succeeded on any machine within about _DURATION_. That time counts
+	from when the earlier run was requested, and the machines' clocks need not agree. For a job that cron starts, give
+	half of its interval.
+
+	The time is stored in an attribute of _FILE_. Use one file for each job, which the caller must be allowed to write.
 
 *--grace* _DURATION_
 	End the processes that still run this long after the command. The default is 30s.

@@ -55,10 +55,13 @@ name with which it joined.
 	How long to wait, also for a leader. A change that has started continues. By default, the command waits until there
 	has been no progress for 60s.
 
-Before a running member is removed, the others read and repair their copies of its data. If every member keeps all
-data, that is a scrub at full speed, which *--force* omits. A removal is refused before anything moves if the others
-cannot hold the copies, or if fewer storage members than *copies --min* would remain. An interrupted removal loses no
-copy, and the cluster may cancel it, as when a repair needs that member.
+Before a running member is removed, the others read their copies of its data, and repair any damage. If every member
+keeps all data, that amounts to a scrub at full speed. *--force* omits it.
+
+A removal is refused before anything moves if the others cannot hold the copies. It is also refused if fewer storage
+members would remain than *copies --min* requires.
+
+An interrupted removal loses no copy. The cluster may cancel it, for example if a repair needs that member.
 
 ## transfer
 
@@ -68,7 +71,7 @@ copy, and the cluster may cancel it, as when a repair needs that member.
 ## recover
 
 Turns the most complete surviving data directory into a new cluster with one voter. Use it only when a majority is
-permanently lost, because it can lose acknowledged writes. LAST-DISK.md has the procedure.
+permanently lost, because it can lose acknowledged writes. guides/lost-majority.md has the procedure.
 
 *--from-survivor* _DIR_
 	The data directory of a stopped member. Repeat the option for each survivor.
@@ -77,8 +80,9 @@ permanently lost, because it can lose acknowledged writes. LAST-DISK.md has the 
 	A survivor on another machine. It stays a member, and the cluster waits for its data.
 
 *--newest*
-	Keep all entries of a member that was catching up, although files whose new data it never
-	received are then unreadable. The default is its last complete state, unless *--survivor* is given.
+	This matters if the survivor was catching up, and has some changes without their file data. By default, it returns
+	to the last moment for which it has all data. With this option or *--survivor*, it keeps all changes, and the files
+	whose data it lacks are unreadable.
 
 *--rejoin* _CLUSTER_
 	Make the directory a member of the cluster that was recovered from another survivor.
@@ -97,8 +101,8 @@ Members and disks can turn up after the recovery:
 
 - For a lost member, use *--rejoin*. If it has newer writes than the recovered cluster, use *--copy-to* instead.
 - For a survivor's data disk, mount it at its old path, or give its new path to *disk add*.
-- A data disk that was meanwhile used with another copy of the data directory shows as *failed*. The node copies the
-  valid data from it. *disk add* accepts it again, and deletes its newer writes.
+- A data disk shows as *failed* if it has been used with another copy of the data directory in the meantime. The node
+  still copies the valid data from it. To use the disk again, run *disk add*, which deletes what the other copy wrote.
 
 # EXAMPLES
 

@@ -10,10 +10,25 @@ quorumfs-mr-each - run one command for each file
 
 # DESCRIPTION
 
-*mr each* replaces {}, {out} and {out.} in the command's words, and runs it without a shell and with an empty stdin.
-{} is the file's absolute path. {out} is its relative name in the attempt's directory, and {out.} is that without the
-last extension. If the command has neither, its stdout becomes {out}; otherwise stdout is logged with stderr.
-The job fails if stdout stays empty and the command writes beside its input instead, or if it would replace all results with none.
+*mr each* runs _COMMAND_ once for each input file, without a shell and with an empty stdin. It replaces three
+placeholders in the command's words. For *--input* /photos and the file /photos/may/a.jpg, they are:
+
+{}
+	The file's absolute path, /photos/may/a.jpg.
+
+{out}
+	A path where the command writes its result. That file appears in the output as may/a.jpg.
+
+{out.}
+	The same without the last extension. {out.}.png appears as may/a.png.
+
+If the command has neither {out} nor {out.}, its stdout becomes the result. Otherwise stdout is logged together with
+stderr.
+
+Two checks catch a command that writes to the wrong place. The job fails if a command prints nothing, and creates a file
+beside its input instead. It also fails if it has no results at all, and would replace an output that has some.
+
+## Placeholders and shells
 
 A name must never run as code, so pass names to a script as arguments:
 
@@ -21,17 +36,34 @@ A name must never run as code, so pass names to a script as arguments:
 sh -c 'tr a-z A-Z < "$1" > "$2"' sh {} {out}
 ```
 
-The job is refused if a placeholder stands in the script of a shell, after *ssh* or *watch*, or in a word that has quotes,
-operators of the shell, or an earlier space or parenthesis. It is also refused without {}, and with a placeholder of GNU parallel such as {.}.
-A command that needs a literal {} belongs in a script file.
+The job refuses a placeholder that a shell might interpret, as in *sh -c 'gzip {}'* or after *ssh* or *watch*, and its
+message explains why. It also refuses a command without {}, and the other placeholders of GNU parallel, such as {.}. A
+command that needs a literal {} belongs in a script file.
 
-A name is relative to the directory that *--input* names, to the parent of a named file, or to the last
-directory before a wildcard. Unlike in *mr run*, each link is an input, nothing is decompressed, and names that begin with
-\_ are read, except those of Hadoop and Spark such as \_SUCCESS.
+## Inputs and results
 
-Everything in the directory of one successful attempt becomes part of the output, beside \_SUCCESS and \_counters.
-*--replace* needs *--force* if a name or size in it has changed since. The path of {out} ends with the job, so a result
-that refers to it fails.
+The name of a result depends on how you give the input. For the file /photos/may/a.jpg:
+
+\--input /photos
+	The result is may/a.jpg. The name starts below the given directory.
+
+\--input /photos/may/a.jpg
+	The result is a.jpg.
+
+\--input '/photos/\*/\*.jpg'
+	The result is may/a.jpg. The name starts at the first component with a wildcard.
+
+Unlike *mr run*, this command decompresses nothing, and treats each link to a file as an input of its own. It also reads
+files whose names begin with \_, except for the markers of Hadoop and Spark, such as \_SUCCESS.
+
+Each run of the command is an *attempt*, and gets a directory of its own, into which {out} points. Every file that a
+successful attempt writes there becomes part of the output, beside \_SUCCESS and \_counters. That directory is gone
+after the job. An attempt therefore fails if its result refers to the path of {out}, as an absolute link would.
+
+*--replace* refuses to replace an output in which you have since added, removed or resized a file. Add *--force* to do
+it anyway.
+
+## Failures
 
 The command must not change, move or delete its input, because an attempt may be discarded and repeated. If an attempt
 fails and its input is gone, its files are kept beside the output in *unfinished-*_JOB_*-*_TASK_.
@@ -39,15 +71,25 @@ fails and its input is gone, its files are kept beside the output in *unfinished
 A command makes progress while it or a descendant uses the processor, reads or writes. Raise *--task-timeout*
 for one that waits silently, and run one that may loop forever under *timeout*(1).
 
-*--skip-bad* leaves out a file that cannot be read or changes during the job, or on which the command fails or
-makes no progress twice (once with *--attempts 1*). With *--replace*, the old results of a skipped file move to
-*replaced-*_JOB_ beside the output. Nothing is skipped if the command is killed from outside, exits with 126 or 127, fails on
-all of several files, or may have lacked space. A command that fills a filesystem other than quorumfs must print its error.
+*--skip-bad* leaves out a file that cannot be read, or that changes during the job. It also leaves out a file on which
+the command fails or hangs twice, or once with *--attempts 1*. With *--replace*, the old results of a skipped file move
+to *replaced-*_JOB_ beside the output.
 
-*--resume* runs the files that were unfinished or skipped, or have changed, and warns of a changed script. Repeating the
-command also keeps the finished files, and finds new ones. Without *--update*, that is refused if a file that the command
-names has changed. The finished files of a different command stay until the new job succeeds, and those whose inputs are gone
-then move to *unfinished-*_JOB_.
+Some failures are not the fault of a file, so they fail the job even with *--skip-bad*:
+
+- The command is killed from outside, or exits with 126 or 127.
+- The job has several files, and the command fails on all of them.
+- The command may have run out of space. On a filesystem other than quorumfs, the job can tell that only if the command
+  prints the error.
+
+To continue a failed or stopped job, repeat its command line. It keeps the finished files, and also finds new ones. If a
+script or another file that the command names has changed, the job refuses to continue, unless it has *--update*.
+
+*--resume* also continues a job, but looks for no new files. It runs those that were unfinished or skipped, or have
+changed. It only warns of a changed script.
+
+If you start a different command with the same output, the finished files of the failed job stay until the new job
+succeeds. They are then deleted, except for those whose inputs no longer exist, which move to *unfinished-*_JOB_.
 
 # OPTIONS
 
@@ -63,42 +105,60 @@ workers.
 # UPDATES
 
 *--update* runs the files that are new, have failed or lack a result, and those whose size, mtime or
-contents have changed. Above 256 MiB, a new ctime or inode counts as new contents. All files run if the
-command, a script that it names, a *--set* or a *--file* has changed; *--resume* is then refused.
+contents have changed. The contents of a file above 256 MiB are not compared. Such a file runs again if its ctime or inode
+number has changed. All files run again if you change the
+command, a script that it names, a *--set* or a *--file*. After such a change, repeat the command line instead of using
+*--resume*.
 
-When all commands have ended, each result replaces its predecessor atomically and keeps its permissions, unless
-the command has made it more private or executable. A skipped input keeps its earlier results. The
-directory .mr-update in the output records what the job made, and holds the lock that refuses a second update.
+When all commands have ended, each result replaces its predecessor atomically. It gets the predecessor's permissions,
+unless the command has made the new file more private or has made it executable. A skipped input keeps its earlier
+results. The directory .mr-update in the output records what the job made, and holds the lock that refuses a second
+update.
 
 A file that the job did not make, or that was edited since, is never removed, and is replaced only with *--force*. If
-a result cannot be published for that or another reason, the update publishes the others and exits with 1. The next run tries again.
+a result cannot be published for that or another reason, the update publishes the others and exits with 1. The next run
+tries again.
 
-An empty list for *--files-from* converts nothing, and *--delete* still applies.
+With an empty list for *--files-from*, the job converts nothing, but *--delete* still removes the results of deleted inputs.
 
 # DELETED INPUTS
 
 *--delete* removes an input's results only if all of these hold:
 
 - Its name no longer exists below any *--input*. A file that is merely excluded keeps its results.
-- The run has the *--input* that the file came from. Several command lines can therefore share an output. Inputs with
-  the same name share their results.
-- The same filesystem is mounted there. Otherwise the job warns until it returns or its results have left the output.
+- This run has the *--input* that the file came from. Several command lines with different inputs can therefore share an
+  output. If two inputs have a file of the same name, they write the same result.
+- The input directory is on the same filesystem as before. If its disk is not mounted, the job keeps the results and
+  warns. The warning ends when the disk returns, or when you move those results away.
 
 An input directory may be renamed, or reached through another mount. A copy of it, or a disk that replaces
-another, counts as the same input if it has most of the files with their sizes and mtimes. The job is refused if it would delete the
-results of an input directory that has no selected file at all.
+another, counts as the same input if it has most of the files with their sizes and mtimes. The job is refused if it
+would delete the results of an input directory that has no selected file at all.
 
-If you switch *--input* to a copy that lacks a file, its results stay while the original directory has it, and for good
-if the copy is on another filesystem. They go at once if the copy succeeds the original: it is the same directory in
-another snapshot or in the live tree, or its path differs only in a later date and most files are unchanged.
+Suppose that you change *--input* to a copy of the directory, and the copy lacks a.jpg. What happens to the results of
+a.jpg depends on the copy:
+
+The same directory in another snapshot, or in the live tree
+	They are removed.
+
+A path that differs only in a later date, with most files unchanged
+	They are removed.
+
+Any other copy on the same filesystem
+	They stay until a.jpg has also left the original directory.
+
+Any other copy
+	They stay.
 
 Obsolete results are removed when the new ones are published, or before any command runs if space is short.
 
-With *--max-delete* _N_, a run removes at most _N_ result files, and of each input all or none. It does its other work,
-and exits with 1 if results had to stay. *--dry-run* lists them; its plan event has deletions and deletions\_over\_limit.
+With *--max-delete* _N_, a run removes at most _N_ result files. It never removes only a part of one input's results. If
+results have to stay, it still does its other work, and then exits with 1. *--dry-run* lists those results. With *--json*,
+its plan event has the fields deletions and deletions\_over\_limit.
 
-The first update of an output that was written without *--update* runs all files. *--delete* keeps the old results that it
-cannot trace to a deleted input, and warns until you move them away.
+An output that was written without *--update* has no record of its inputs, so the first update runs all files. It cannot
+always tell whether an old result belongs to a deleted input. *--delete* keeps such results, and warns until you move
+them away.
 
 # EXAMPLES
 

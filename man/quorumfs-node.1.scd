@@ -18,8 +18,9 @@ Runs one member in the foreground. SIGTERM and SIGINT transfer leadership and st
 reloads its identity.
 
 *--config* _FILE_
-	Read the settings in _FILE_; see *quorumfs-node.conf*(5). Other options take precedence. The node does not start
-	if a file named machine-id beside _FILE_ differs from /etc/machine-id.
+	Read the settings in _FILE_; see *quorumfs-node.conf*(5). Other options take precedence. To detect a cloned machine,
+	the node compares the file machine-id beside _FILE_, if there is one, with /etc/machine-id. It does not start if
+	they differ.
 
 *--get* _NAME_
 	With *--config*, only print the value of this setting.
@@ -34,8 +35,9 @@ reloads its identity.
 	Keep file data on this further disk, and only the log and metadata in *--data*. Repeat the option for up to 24
 	disks, in any order. Existing data moves there. The node writes nothing to an unmounted mount point.
 
-	To use a replaced or emptied disk, create the file _DIR_/new. To move the data off a disk, or to give up a lost
-	one, create _DIR_/retire, and remove the option when *status* shows the disk as retired. Neither needs a restart.
+	The command *disk* cannot change a node that was started by hand. Create files instead, while it runs. The file
+	_DIR_/new makes it use a replaced or emptied disk. The file _DIR_/retire makes it move the data off a disk, or give
+	up a lost one. Remove the option when *status* shows that disk as retired.
 
 	If a new _DIR_ does not seem to be on a disk of its own, the node waits for one to be mounted there. Create
 	_DIR_/use-this-filesystem to use it anyway.
@@ -53,8 +55,8 @@ reloads its identity.
 	As for *join*.
 
 *--advertise* _ADDR_
-	With *--join*: tell the members that this node has moved to _ADDR_, and look for them also at the _ID_=_ADDR_
-	entries of that list.
+	Tell the members that this node has moved to _ADDR_. It needs *--join*. If other members have moved too, give their
+	new addresses in that list, as _ID_=_ADDR_.
 
 *--new*
 	Form the cluster without first waiting for members that may already hold data. Use it only for the
@@ -93,8 +95,8 @@ reloads its identity.
 	The bytes that a scrub reads per second, at least 1M. The default is 32M.
 
 *--keep-free* _SIZE_
-	Leave this much of the filesystem of *--data* to other programs, such as 50G or 15.5%. The node may still
-	store data in a twentieth of the filesystem, up to 4 GiB.
+	Leave this much of the filesystem of *--data* to other programs, such as 50G or 15.5%. Whatever the value, the node
+	may use a twentieth of the filesystem, or 4 GiB if that is less.
 
 *--ssd-cache* _SIZE_
 	Limit the copies that *--data* keeps of small files and databases on slower data disks, or delete them with *off*.
@@ -104,8 +106,8 @@ reloads its identity.
 	Tune how often checkpoints are taken, and how much log stays for slow followers; see *--help*.
 
 *--segment* _SIZE_
-	The size of a log segment. The default is 16M. A sole voter needs 4M to survive adjacent bad blocks, and *df*
-	needs 512K to be accurate.
+	The size of each file of the log. The default is 16M. Below 4M, a cluster with one voter may not survive several
+	adjacent bad blocks. Below 512K, *df* is not accurate.
 
 *--trace*
 	Log every step.

@@ -25,9 +25,9 @@ interruption, or to correct *--address*, *--data* or *--http*.
 	The node's data directory, which must be empty. The default is /var/lib/quorumfs.
 
 *--store* _DIR_
-	Also keep file data in this empty directory, on another disk. Repeat the option for each disk. *join* also
-	accepts a data disk of a replaced or removed member, and reuses its data. Unlike *disk add*, repeating the
-	command restarts the node.
+	Also keep file data in this empty directory, on another disk. Repeat the option for each disk. With *join*, it can
+	also be a data disk of a replaced or removed member, whose data is then reused. To add a disk later, use *disk add*,
+	which needs no restart of the node.
 
 *--remove-store* _DIR_
 	In a repeated command, stop using a data disk that *status* shows as retired.
@@ -62,8 +62,9 @@ interruption, or to correct *--address*, *--data* or *--http*.
 
 *--adopt*
 	Continue the cluster of one machine whose data directory, given with *--data*, has survived a reinstallation.
-	Its data disks must be mounted. The files, snapshots and role stay, and the address may differ. The CA is new,
-	so clients must join again, and a standby needs a new token, which *--standby* accepts.
+	Its data disks must be mounted. The cluster keeps its files and snapshots, and a standby stays a standby. The
+	address may differ. The cluster gets a new CA, so its clients must join again. A standby also needs a new token;
+	give that with *--standby*.
 
 *--standby* [_TOKEN_]
 	Make the new cluster a standby of the one where *token create --standby* made the token. Without _TOKEN_, the command
@@ -74,15 +75,16 @@ interruption, or to correct *--address*, *--data* or *--http*.
 *join* [_TOKEN_]
 	Add this machine to a cluster, with *init*'s options *--address*, *--data*, *--http*, *--store*,
 	*--remove-store*, *--mount*, *--no-mount*, *--mount-options*, *--zone*, *--writeback* and *--dir*. The token is
-	read from standard input if it is omitted or -. Once it has been accepted, a repeated command needs none. On a
-	machine that is set up, *init* and *join* both change these options.
+	read from standard input if it is omitted or -. Once it has been accepted, a repeated command needs none. To change
+	one of these options on a machine that is already set up, repeat *init* or *join* with it.
 
 *--witness*
-	Vote, but keep file data only until the other members have it. A machine without data disks that replaces
-	a witness becomes one too.
+	Vote, but keep file data only until the other members have it. A machine that replaces a witness becomes one even
+	without this option, unless it has data disks.
 
-If a removal has lowered *copies auto* from three copies to two, the next storage machine restores the third. If
-*join* warns about the space instead, the cluster keeps two until you run *copies auto*.
+Removing one of three storage members lowers *copies auto* from three copies to two. The next storage machine that
+joins restores the third copy. If it lacks the space, *join* warns, and the cluster keeps two copies until you run
+*copies auto*.
 
 ## token
 
@@ -93,8 +95,8 @@ If a removal has lowered *copies auto* from three copies to two, the next storag
 	machine mounts only that volume, and its default role is read-write.
 
 *token create --replace* _MEMBER_ [*--with-stores*]
-	Print a token whose node takes the place of a member. See OPERATIONS.md. *--with-stores* announces that *join*
-	will get its data disks.
+	Print a token whose node takes the place of a member. See guides/replace-a-machine.md. Add *--with-stores* if you
+	will move the old member's data disks to the new machine, and name them with *join --store*.
 
 *token create --standby*
 	Print a token for *init --standby* or *standby follow* at another site. Unless the snapshot schedule already has
@@ -108,8 +110,9 @@ If a removal has lowered *copies auto* from three copies to two, the next storag
 
 A dead member can have the only copies of some data. To replace it, give *join* a *--store* for each of its data
 disks. If some of that data is not on them, *join* fails and the old member stays. Repeat it with the missing disks,
-or first give the data up with *member remove ID --force*. If the new machine has the old one's address, *join* can
-check only the amount of data before it removes the old member, and it warns afterwards if some is missing.
+or first give the data up with *member remove ID --force*. If the new machine has the old one's address, *join* must
+remove the old member before it can read those disks. It then checks only that they hold enough bytes, and warns
+afterwards if some data is missing.
 
 ## leave
 
@@ -119,8 +122,8 @@ revokes the machine, and deletes its identities and settings. The data directory
 It changes nothing if the cluster would lose its majority, or if the data cannot move.
 
 *--force*
-	Leave even if a mount is in use or keeps refused pages, the cluster cannot be reached, this is its last node, or
-	its data cannot move. The command lists the files whose only copy is here.
+	Leave in spite of these obstacles: a mount is in use or keeps pages that the cluster has refused; the cluster cannot
+	be reached; this is its last node; or the data cannot move. The command lists the files whose only copy is here.
 
 *--dry-run*
 	Print the space and the failures survived, before and after, and change nothing. The exit code is 1 if the change
@@ -133,8 +136,8 @@ It changes nothing if the cluster would lose its majority, or if the data cannot
 	Without an argument, print the address, and fail if the machine has lost it.
 
 *--peer* _HOST_[:_PORT_]
-	The new address of another member. It is needed if no known address is still valid. It may also be that of a
-	standby's other cluster.
+	The new address of another member. Give it if the addresses of all members have changed. On a machine that runs the
+	transfers of a standby, it can also be a new address of the other cluster.
 
 ## up
 
@@ -174,11 +177,13 @@ changes. Other mounts stay mounted. The data is kept, but files that are still o
 	60s.
 
 *--force*
-	After the wait, stop the nodes anyway. Unmounted filesystems lose the changes that they have not stored.
+	After the wait, stop the nodes anyway. A write-back mount that has been unmounted, but is still sending, then
+	loses its remaining changes.
 
-The exit code is 1 if a mount has ended with a loss that no *fsync*(2) reported. *down* finds only the mounts that
-could register in _DIR_/mounts. If a write-back mount stays mounted, its later changes wait in memory for the next
-*up*.
+The exit code is 1 if a mount has lost changes, and no program has learned of that from *fsync*(2).
+
+*down* waits only for the mounts that have registered in _DIR_/mounts, which needs permission to write there. If another
+write-back mount stays mounted, its later changes wait in memory for the next *up*.
 
 # EXAMPLES
 

@@ -21,8 +21,9 @@ remedies. The exit code is 3 if the cluster cannot complete operations, as witho
 	Print a one-line verdict, and exit with 1 if the cluster is degraded. Warnings do not count.
 
 *--clear* _CODE_
-	Clear these warnings for the whole cluster until the event recurs. It applies to disk-errors, writes-rescued,
-	snapshots-deleted, join-unfinished and limit-near (members, data disks, standbys), and needs the role admin.
+	Clear the warnings with this code for the whole cluster, until the event recurs. This needs the role admin. The code
+	can be disk-errors, writes-rescued, snapshots-deleted, join-unfinished or zone-at-risk. It can also be limit-near,
+	if the warning is about the number of members, data disks or standbys.
 
 ## notify
 
@@ -59,7 +60,8 @@ A *NOTIFY* command that fails or takes more than two minutes runs again at the n
 *du* [_PATH_]
 	Show the space and the inodes of a directory and its sub-directories, largest first. _PATH_ is in a mount, in the
 	cluster or in a snapshot. The default is the root, or the directory of a sub-directory mount or confined
-	identity. A file with several names counts once. Standard error explains each quota that is at least half used.
+	identity. A file with several names counts once. If a quota that applies there is at least half used, the
+	command also shows on standard error what takes that quota's space.
 
 *--absolute*
 	_PATH_ starts at the root of the cluster, whatever this machine has mounted.

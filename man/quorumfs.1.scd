@@ -21,15 +21,11 @@ units are binary, so 10G, 10g, 10GB, 10Gi and 10GiB are the same.
 # COMMON OPTIONS
 
 *-C*, *--cluster*, *--dir* _CLUSTER_
-	The cluster for a client command: a comma-separated list of hosts or addresses, a mount point, or a
-	directory made by *up*, *init* or *join*. The default port is 7100.
-	One reachable member is enough. The default is *QUORUMFS_CLUSTER*, and then the cluster whose mount
-	or directory contains the current directory, and then the one that this machine has joined.
+	The cluster to use: a comma-separated list of hosts or addresses, a mount point, or a directory made by *up*,
+	*init* or *join*. The default port is 7100, and one reachable member is enough.
 
-	For *kv*, *backup* and *restore*, keys and paths normally start at the root of the cluster. With
-	_CLUSTER_:/_PATH_, they start at _PATH_. If the command runs in a sub-directory mount without *-C*, they start
-	at the top of that mount. A path of this machine that leads into a mount of the cluster means that location.
-	Inside a mount, write ./_NAME_ for a directory below the current one.
+	Without this option, a command uses *QUORUMFS_CLUSTER*. If that is not set, it uses the cluster that contains the
+	current directory, or else the one that this machine has joined.
 
 *--identity* _FILE_
 	The TLS identity for TCP connections, as written by *cert issue*. The default is
@@ -47,6 +43,24 @@ units are binary, so 10G, 10g, 10GB, 10Gi and 10GiB are the same.
 
 *--version*
 	In place of a command, print the version.
+
+# PATHS
+
+The commands *kv*, *backup* and *restore* take paths in the cluster. With the cluster mounted at /mnt/quorumfs, each of
+these names the same directory:
+
+/home/ann, home/ann
+	A path normally starts at the root of the cluster.
+
+/mnt/quorumfs/home/ann
+	A path of this machine that leads into a mount means that location.
+
+\./ann
+	If the current directory is /mnt/quorumfs/home, a path that begins with ./ starts there.
+
+ann
+	With *-C* _CLUSTER_:/home, paths start at /home. They also do if the command runs without *-C* inside a mount that
+	shows only /home.
 
 # COMMANDS
 
@@ -116,15 +130,15 @@ units are binary, so 10G, 10g, 10GB, 10Gi and 10GiB are the same.
 	The cluster did not answer in time.
 
 *4*
-	*undelete* found no snapshot with the path, or *cert renew* found no node
+	Something does not exist. For example, *undelete* found no snapshot with the path, or *cert renew* found no node
 	that holds the CA.
 
 *5*
 	*lock --wait* did not get the lock in time.
 
 *7*
-	An archive lacks damaged files, an archive or *undelete* lacks a volume that its scheduled snapshot omits, or
-	*backup --from-survivor* found damage.
+	The command has finished, but its result is incomplete. Either damaged files were left out, or a volume is missing
+	because the scheduled snapshot omits it. *backup --from-survivor* also exits with 7 if it has found other damage.
 
 # EXAMPLES
 
