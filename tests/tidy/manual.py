@@ -3,6 +3,7 @@
 the Debian packaging agrees with the build, and that the links and the index of the manual are complete. It also
 keeps releases out of the pages that describe the present, and checks the pages that messages name."""
 import re
+import shlex
 import subprocess
 import sys
 from pathlib import Path
@@ -182,6 +183,18 @@ def check_index():
     problems.extend(f"docs/README.md does not list {path.relative_to(TOP)}" for path in sorted(pages - listed))
 
 
+def check_guides_are_tested():
+    """A case follows the whole of each guide, or names each of its sections that has a console block."""
+    cases = "".join(path.read_text() for path in TOP.glob("tests/real/*/*.sh"))
+    for path in sorted(TOP.glob("docs/guides/*.md")):
+        calls = [shlex.split(words) for words in re.findall(rf"^guide {path.stem}\b(.*)", cases, re.M)]
+        if [] in calls or f"guides/{path.name}" in cases and not calls:
+            continue
+        sections = re.findall(r"^## ([^\n]+)\n(.*?)(?=^## |\Z)", path.read_text(), re.M | re.S)
+        headings = [heading for heading, text in sections if "```console" in text]
+        require(headings, sum(calls, []), f"the test of {path.name}")
+
+
 def check_cited_pages():
     pages = {str(path.relative_to(TOP / "docs")): path for path in TOP.glob("docs/**/*.md")}
     require(CITED, pages, "docs/, to which released messages refer,")
@@ -212,6 +225,7 @@ check_cited_pages()
 check_releases()
 check_links()
 check_index()
+check_guides_are_tested()
 check_headings()
 check_mount_options()
 check_completion_context()

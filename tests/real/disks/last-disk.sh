@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # tier: gate
 # limit: 300
-# Follows docs/LAST-DISK.md with the read-only disks of one of three nodes, and then the advice of `recover` and `scrub`.
+# Follows docs/guides/last-disk.md with the read-only disks of one of three nodes, and then the advice of `recover` and `scrub`.
 # shellcheck source=tests/real/lib/cluster.sh
 . "$TOP/tests/real/lib/cluster.sh"
 mkdir bin home old disk
@@ -12,7 +12,7 @@ PATH=$WORK/bin:$PATH
 as_user() { (cd "$WORK/home" && setpriv --reuid 65534 --regid 65534 --clear-groups "$@"); }
 localize() { sed "s|/mnt/old/quorumfs|$WORK/old|; s|/mnt/disk1|$WORK/disk|; s|/srv/copy|$WORK/copy|; s|NAME|noon|"; }
 # follow HEADING runs that example as an ordinary user without a network.
-follow() { (cd home && manual_example LAST-DISK "$1" | localize | unshare --net setpriv --reuid 65534 --regid 65534 --clear-groups sh); }
+follow() { (cd home && manual_example guides/last-disk "$1" | localize | unshare --net setpriv --reuid 65534 --regid 65534 --clear-groups sh); }
 export_old() { q backup --from-survivor old --store disk "$@"; }
 text() { seq -f "$1-%06g" 3000; }
 attributes() { (cd "$1" && getfattr -d -m '^(user|system)' docs docs/later); }
@@ -108,14 +108,14 @@ tar -xOf home/earlier.tar docs/report | cmp - <(text first)
 
 say "a new cluster takes the archive"
 q init --dir fresh --address "$(addr 4)" >/dev/null
-(cd home && QUORUMFS_CLUSTER=$WORK/fresh expect 7 "lacks 7 damaged" sh -c "$(manual_example LAST-DISK "Start a new cluster")")
+(cd home && QUORUMFS_CLUSTER=$WORK/fresh expect 7 "lacks 7 damaged" sh -c "$(manual_example guides/last-disk "Start a new cluster")")
 cmp fresh/mnt/large home/files/large
 halt fresh
 
 say "the old cluster continues"
 mount --bind moved "$D/store1.1"
-grep '^quorumfs .*/srv/copy' "$TOP/docs/LAST-DISK.md" | localize | sed "/init/s|$| --dir m1 --address $(addr 1)|" | sh -e >recovered
-tr -d "'" <recovered | grep -Fx "  $(grep '^quorumfs init --adopt' "$TOP/docs/LAST-DISK.md" | localize)"
+grep '^quorumfs .*/srv/copy' "$TOP/docs/guides/last-disk.md" | localize | sed "/init/s|$| --dir m1 --address $(addr 1)|" | sh -e >recovered
+tr -d "'" <recovered | grep -Fx "  $(grep '^quorumfs init --adopt' "$TOP/docs/guides/last-disk.md" | localize)"
 C=$WORK/m1 M=$WORK/m1/mnt
 q snapshot schedule --off -C "$C"
 

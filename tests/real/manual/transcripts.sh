@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # limit: 400
-# The README's transcripts work for the ordinary user and on the machines that they show, and print what they show. So do
-# the manual's recipes for importing data and for giving it a quota.
+# The README's transcripts work for the ordinary user and on the machines that they show, and print what they show. So does
+# the manual's recipe for giving existing data a quota.
 # shellcheck source=tests/real/lib/debian-hosts.sh
 . "$TOP/tests/real/lib/debian-hosts.sh"
 HOSTS=4
@@ -34,9 +34,13 @@ while read -r line; do
 done < <(sed -n '/^    ann@/,/^$/p' "$TOP/README.md")
 ((outputs >= 4)) || die "only $outputs outputs were compared"
 
-say "imported data keeps its attributes, also when it gets a quota"
+say "the README's scratch volume has write-back"
+on 1 "quorumfs volume create /scratch --no-snapshots; mkdir /mnt/scratch; $(grep ' /mnt/scratch$' "$TOP/README.md")"
+expect 0 '"writeback": true' on 1 "quorumfs stats --json /mnt/scratch"
+
+say "data keeps its attributes when it gets a quota"
 on 1 "mount -t tmpfs none /srv; mkdir -p /srv/data/dir; cd /srv/data; echo text >dir/file; ln dir/file link; chown -R ann ."
-on 1 "$(manual_example INSTALL "Importing existing data")"
+on 1 "rsync -aHAXS /srv/data/ /mnt/quorumfs/data/"
 on 1 "$(manual_example VOLUMES "A quota for an existing directory")"
 expect 0 '^$' on 1 "rsync -aHAXcni /srv/data/ /mnt/quorumfs/data/"
 expect 0 ' 10G ' on 2 "df -h /mnt/quorumfs/data"

@@ -43,7 +43,7 @@ container[copier]=$!
 
 say "Podman, and the options"
 printf '[engine]\n%s\n[engine.volume_plugins]\nquorumfs = "/run/docker/plugins/quorumfs.sock"\n' \
-    "$(grep -o 'volume_plugin_timeout = [0-9]*' "$TOP/docs/CONTAINERS.md")" >containers.conf
+    "$(grep -o 'volume_plugin_timeout = [0-9]*' "$TOP/docs/guides/docker.md")" >containers.conf
 podman="CONTAINERS_CONF=$WORK/containers.conf podman --storage-driver vfs --runtime runc --cgroup-manager cgroupfs --events-backend none"
 on 1 "mount -t tmpfs none /dev/shm; $podman volume create --driver quorumfs db; $podman volume mount db"
 holder_is "\"host1:$POINT\""

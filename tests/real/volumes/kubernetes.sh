@@ -23,7 +23,7 @@ start_kubernetes
 up >/dev/null
 
 # manual PATTERN prints the block of the manual that contains the pattern.
-manual() { awk -v RS='```[a-z]*\n' -v pattern="$1" 'NR % 2 == 0 && $0 ~ pattern' "$TOP/docs/CONTAINERS.md"; }
+manual() { awk -v RS='```[a-z]*\n' -v pattern="$1" 'NR % 2 == 0 && $0 ~ pattern' "$TOP/docs/guides/provisioner.md"; }
 follow() {
     manual "$1" | sed "s|/usr/share/quorumfs|$TOP/packaging|; s|pvc-UID|${2:-}|g" | grep . >steps.sh
     KUBECONFIG=$K3S_CONFIG PATH=$(dirname "$QFS"):$PATH bash -e steps.sh
