@@ -27,6 +27,7 @@ io_sources = files(
   'net/warn.c',
   'offload.c',
   'process.c',
+  'spares.c',
   'scheduler.c',
   'sha256.c',
   'signal.c',

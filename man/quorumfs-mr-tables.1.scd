@@ -60,8 +60,9 @@ sort. With only *--where* or *--columns*, it copies the selected rows in their o
 	*minute:*, *hour:*, *day:* or *month:* before a column groups by that period; see *Periods*.
 
 *--compute* _FIGURE_,...
-	*count* is the number of rows, and the default. *count*:_COLUMN_ counts the cells that are not empty. The other
-	figures are *sum*, *min*, *max* and *mean*, each followed by a colon and a column.
+	*count* is the number of rows, and the default. *count*:_COLUMN_ counts the cells that are not empty, and
+	*distinct*:_COLUMN_ counts their different texts, which compare as keys do. The other figures are
+	*sum*, *min*, *max* and *mean*, each followed by a colon and a column.
 
 *--sort-key* _NAME_[:_OPTS_], *--limit* _N_
 	Order the rows of the result, and write only the first _N_, as one part. A key is a column of the result, such as
@@ -78,6 +79,17 @@ unit, or the job fails.
 
 The result has TABs and quotes like that of a join. Its header has names such as town, count and sum\_units. It is
 written for *--output-header*, for CSV output with *--header*, and for a next job that has *--header*.
+
+## A summary of joined rows
+
+With *--with* and *--on*, a summary groups the rows that a join would write; see *JOINS*. *--by* and *--compute* name the
+columns of those rows, while *--where* applies to the input. For example, this sums the orders of each shop's town:
+
+	--input orders.csv --with shops.csv --on shop --by town --compute sum:amount
+
+The other table must fit into three quarters of *--memory*, and each of its rows must have the right number of fields.
+Otherwise the job is refused; use *--app join*, and summarize after *--then*. An unreadable cell of the other table makes the rows
+of the input bad that match it.
 
 ## Periods
 

@@ -86,7 +86,7 @@ or trouble that the job has overcome.
 
 *--force*
 	With *--replace*, replace a directory that no job wrote. With *--update*, replace results that something
-	else wrote. With *--resume*, keep the finished jobs of a chain although their programs or release have changed.
+	else wrote. With *--resume*, keep the finished jobs of a chain although their programs have changed.
 
 *--set* _NAME_=_VALUE_
 	Pass a parameter. Commands receive it in their environment.
@@ -372,8 +372,8 @@ holds its input, if a file there was not read, was skipped, gave no result or ha
 
 In a chain, a later job reads the lines or pairs exactly as the earlier one wrote them, unless it has
 *--encoding*. It sees an *--output-header* only if it has *--header*. The final \_skipped,
-skipped\_records and your own counters cover all jobs; the other counters describe the last one. Resuming may need the first
-job's input.
+skipped\_records and your own counters cover all jobs; the other counters describe the last one. The result of each job is
+stored until the next one has finished.
 
 The events of *--json* are start, progress, note (which includes warnings and retried errors), done and failed. In a chain, events
 carry a stage and each job ends with stage\_done. *--dry-run* gives a plan event for each job. Where they apply, done has
@@ -389,8 +389,8 @@ of its chain, and for a link, a special file or a name such as \_SUCCESS. A redu
 # FAILURES
 
 A resumed job keeps its finished reduce tasks, and map outputs stay in *--workdir* for at least ten minutes. A changed mapper
-or combiner reruns all tasks, and a changed reducer the reduce tasks. A job of the previous release resumes, and reads its tables
-again. An older one can only be cancelled.
+or combiner reruns all tasks, and a changed reducer the reduce tasks. A job of the previous release resumes, and adds up its totals
+again. It can only be cancelled if it is older, or is a job of a chain that ran the job before it inside its map tasks.
 
 If two running jobs have the same output, only the first to finish succeeds. Of the stopped ones, the most advanced is
 kept until a job succeeds, its input changes or space is short.
@@ -456,7 +456,8 @@ variable that the programs name differs.
 
 # FILES
 
-A job keeps its state in .NAME.mr-ID beside the output NAME. A *--local* job writes none of these files there:
+A job keeps its state in .NAME.mr-ID beside the output NAME. A *--local* job writes none of these files there. Nor does a
+job of built-in programs on one machine that succeeds within a second, unless it has *--json* or is part of a chain.
 
 now/progress, now/progress.json
 	The phase, finished tasks, workers, rate and time left.
@@ -468,7 +469,7 @@ now/counters, now/failed, now/cause
 	The counters so far, and why the last coordinator failed.
 
 now/heaviest
-	The ten keys with the most values, which explain a slow reducer.
+	The ten keys with the most values, which explain a slow reducer. It is usually empty for built-in totals.
 
 stderr/PHASE-TASK-ATTEMPT
 	The last 64 KiB of an attempt's stderr. A successful update keeps at most 20.

@@ -83,7 +83,7 @@ static bool parse_fixed(struct slice text, struct fixed_sum *out)
     struct decimal d;
     int64_t units;
     *out = (struct fixed_sum){0};
-    if (mr__decimal_parse_short(text, &units, &out->scale) || mr__number(text_trim(text), &units)) {
+    if (mr__decimal_parse_plain(text, MR_TERM_DIGITS, &units, &out->scale) || mr__number(text_trim(text), &units)) {
         out->units = units;
         out->has_decimals = out->scale > 0;
         return true;

@@ -29,9 +29,6 @@ static inline bool mr__decimal_beats(const struct decimal *number, const struct 
     return order ? (order < 0) == smallest : number->scale > best->scale;
 }
 
-#define MR_SHORT_LENGTH 9U /* Nine billion numbers of this length fit into 64 bits. */
-#define MR_SHORT_MAX    999999999
-
 /* Parses an optional minus and up to `length` characters, which are digits with at most one point. Its value is
  * units / 10^scale. */
 static inline bool mr__decimal_parse_plain(struct slice text, size_t length, int64_t *units, uint32_t *scale)
@@ -52,12 +49,6 @@ static inline bool mr__decimal_parse_plain(struct slice text, size_t length, int
     return true;
 }
 
-/* Parses a number that a map task can sum in 64 bits. */
-static inline bool mr__decimal_parse_short(struct slice text, int64_t *units, uint32_t *scale)
-{
-    return mr__decimal_parse_plain(text, MR_SHORT_LENGTH, units, scale);
-}
-
 #define MR_TERM_DIGITS 18U
 #define MR_TERM_EMPTY  UINT8_MAX /* as a scale */
 
@@ -73,6 +64,14 @@ static inline bool mr__term_parse(struct slice text, struct mr_term *out)
     bool ok = mr__decimal_parse_plain(text, MR_TERM_DIGITS, &out->units, &scale);
     out->scale = (uint8_t)scale;
     return ok;
+}
+
+static inline int64_t mr__power_of_ten(unsigned exponent)
+{
+    int64_t power = 1;
+    check(exponent <= MR_TERM_DIGITS);
+    while (exponent--) power *= 10;
+    return power;
 }
 
 /* Returns -1, 0 or 1. Neither term may be empty. */

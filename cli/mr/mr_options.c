@@ -193,10 +193,10 @@ static const struct option_row options[] = {
      "group by these columns, or by minute:, hour:, day: or month: of one (default: one row of totals)",
      .call = take_items, .verbs = TASKS, .tag = DEFINES},
     {"--compute LIST", OPTION_CALL, FIELD(query.compute),
-     "count (default), or count, sum, min, max or mean of a column, as in count,sum:units,mean:price",
+     "count (default), or count, distinct, sum, min, max or mean of a column, as in count,sum:units",
      .call = take_items, .verbs = TASKS, .tag = DEFINES},
 
-    OPTION_HEADING("Joins (--app join):"),
+    OPTION_HEADING("Joins (--app join, or within a summary):"),
     {"--with FILES...", OPTION_LIST, FIELD(with), "the other table: files, patterns and directories", .verbs = TASKS,
      .tag = DEFINES},
     {"--on COLUMNS", OPTION_LIST, FIELD(on),

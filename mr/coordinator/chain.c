@@ -15,9 +15,6 @@
  * not come so far, and then it is what it would have made, or has gone past it, and then nobody looks at it: never
  * beyond the last stage that is there.
  *
- * A job that runs inside the next one (fusion.h) has a directory but never an output. The later job's directory then
- * exists beside it, and is the one to continue.
- *
  * Failure modes: those of jobs. */
 #include "mr/job/state/chain.h"
 
@@ -26,12 +23,10 @@
 
 #include "mr/coordinator/coord.h"
 #include "mr/coordinator/fit.h"
-#include "mr/coordinator/fusion.h"
 #include "mr/coordinator/reclaim.h"
 #include "mr/coordinator/resume.h"
 #include "mr/job/state/access.h"
 #include "mr/job/state/handoff.h"
-#include "mr/tables/account.h"
 #include "mr/util.h"
 
 struct chain {
@@ -61,38 +56,6 @@ static int failed(struct chain *c)
 
 /* ---- one job of it ---- */
 
-static int run_fused(void *arg, const struct run *feeder)
-{
-    struct chain *c = arg;
-    const struct stage *later = &c->file.v[feeder->chain->no];
-    char *out = mr__chain_output(c->place.path, feeder->chain->no);
-    struct jobfile both;
-    struct mr_options o = *feeder->o;
-    struct in_chain chain = {&both.job, &c->place, feeder->chain->no + 1, c->file.n, &c->asked, c->launch, .plan = &both.plan};
-
-    o.output = out;
-    o.rerun = NULL; /* A task of the later job cannot run alone, because its input is not stored. */
-    int code = mr__fusion_plan(feeder, later, &both) ? mr__run(&o, c->settings, &chain) : MR_RETREATED;
-    mr__jobfile_free(&both);
-    free(out);
-    return code;
-}
-
-/* Removes what has led to the output of job i: its input, or else the job that ran inside it, and that one's input. */
-static void remove_sources(const struct chain *c, uint32_t i)
-{
-    for (bool was_fused = true; was_fused && i > 0; i--) {
-        struct job_look look = {0};
-        char *in = mr__chain_output(c->place.path, i - 1), *feeder = mr__chain_live_job(in);
-        mr__handoff_remove(in);
-        was_fused = feeder && mr__jobdir_look(feeder, &look) == 0;
-        if (was_fused) mr__jobdir_abolish(feeder, look.epoch);
-        mr__look_free(&look);
-        free(feeder);
-        free(in);
-    }
-}
-
 static int run_stage(struct chain *c, uint32_t i)
 {
     struct stage *s = &c->file.v[i];
@@ -100,8 +63,7 @@ static int run_stage(struct chain *c, uint32_t i)
     char *begun = mr__chain_live_job(out);
     struct buf rerun = {0};
     struct mr_options o = *c->how;
-    struct in_chain chain = {begun ? NULL : &s->job, &c->place, i + 1, c->file.n, &c->asked, c->launch,
-                             .fuse = i + 1 < c->file.n ? run_fused : NULL, .arg = c};
+    struct in_chain chain = {begun ? NULL : &s->job, &c->place, i + 1, c->file.n, &c->asked, c->launch};
 
     buf_printf(&rerun, "%s", s->rerun ? s->rerun : "");
     if (in) {
@@ -123,6 +85,7 @@ static int run_stage(struct chain *c, uint32_t i)
     s->job.id = mr__job_id();
     if (in) mr__handoff_numbers(in, &s->job);
     int code = mr__run(&o, c->settings, &chain);
+    if (code == MR_EXIT_OK && in) mr__handoff_remove(in);
     buf_free(&rerun);
     free(begun);
     free(in);
@@ -206,16 +169,11 @@ static int run_each_stage(struct chain *c)
             return failed(c);
         }
         if (c->asked) return stopped(c);
-        uint32_t current = mr__chain_current(c->place.path, i, c->file.n);
-        code = run_stage(c, current);
-        if (code == MR_RETREATED) {
-            code = MR_EXIT_OK;
-        } else if (code == MR_EXIT_OK) {
-            i = (uint32_t)max_u64(current + 1, mr__chain_done(c->place.path, c->file.n));
-            remove_sources(c, i - 1);
-        } else {
+        code = run_stage(c, i);
+        if (code == MR_EXIT_OK)
+            i = (uint32_t)max_u64(i + 1, mr__chain_done(c->place.path, c->file.n));
+        else
             note_failure(c, i);
-        }
     }
     return code == MR_EXIT_OK ? publish(c) : code;
 }
@@ -407,17 +365,13 @@ static int check_finished(struct chain *c, uint32_t i)
     const struct job *j = &c->file.v[i].job;
     struct valid_epochs valid = mr__fingerprint_compare(j, path, epochs);
     bool changed = path && valid.reduce == epochs;
-    bool outdated = path && valid.rules == epochs && mr__reads_table(&j->format);
     if (changed)
         buf_printf(&c->why, "a program of job %u has changed since that job finished; start the chain again, or add "
                             "--force to keep the old program's result", i + 1);
-    else if (outdated)
-        buf_printf(&c->why, "the previous release has finished job %u, and read tables by other rules; start the chain "
-                            "again, or add --force to keep its result", i + 1);
     buf_free(&unused);
     free(output);
     free(path);
-    return changed || outdated ? -ECANCELED : 0;
+    return changed ? -ECANCELED : 0;
 }
 
 static int check_resumed(struct chain *c)

@@ -180,7 +180,7 @@ static void poll_launch(struct timer *t)
 /* The input of a chain's later jobs is in the chain's directory, and that of a resumed job may not be needed. */
 static const char *needed_input(const struct run *r)
 {
-    if (r->plan.files_n == 0 || (r->chain && mr__run_reader_no(r) > 1)) return NULL;
+    if (r->plan.files_n == 0 || (r->chain && r->chain->no > 1)) return NULL;
     return access(r->plan.files[0].path, R_OK) == 0 ? r->plan.files[0].path : NULL;
 }
 

@@ -86,27 +86,25 @@ bool mr__fit_may_guess(const struct run *r)
 
 void mr__fit_order(const struct run *r, struct sched *s)
 {
-    const struct job *reader = mr__job_reader(&r->job);
     /* A single worker gains nothing, and its user may rely on the order of the input. */
     bool is_alone = r->o->local || (r->o->workers == 1 && !r->launch && !r->o->listen);
-    if (is_alone && !reader->planning.fits_splits) return;
+    if (is_alone && !r->job.planning.fits_splits) return;
     uint64_t *sizes = xcalloc(r->plan.splits_n + 1, sizeof *sizes);
     for (size_t i = 0; i < r->plan.splits_n; i++)
-        sizes[i] = mr__plan_task_work(&r->plan, &reader->format, &r->plan.splits[i]);
+        sizes[i] = mr__plan_task_work(&r->plan, &r->job.format, &r->plan.splits[i]);
     sched_largest_first(s, sizes);
     free(sizes);
 }
 
 void mr__fit_streams(const struct run *r, struct sched *s)
 {
-    const struct job *reader = mr__job_reader(&r->job);
     const struct plan *p = &r->plan;
-    if (reader->format.table.join.kind) return; /* Its tasks open their files anew. */
+    if (r->job.format.table.join.kind) return; /* Its tasks open their files anew. */
     for (uint32_t first = 0, count; first < p->splits_n; first += count) {
         const struct input_file *file = &p->files[p->splits[first].file];
         for (count = 1; first + count < p->splits_n && p->splits[first + count].file == p->splits[first].file;) count++;
         if (!file->stream_bytes || count <= FAST_STREAM_TASKS) continue;
-        uint64_t ns = mr__lengths_unpack_ns(file, &reader->format);
+        uint64_t ns = mr__lengths_unpack_ns(file, &r->job.format);
         sched_share_stream(s, first, count, ns * count < NEGLIGIBLE_NS ? 0 : ns);
     }
 }

@@ -11,7 +11,7 @@
 
 void mr__idle_note_commit(struct run *r, const struct sched_effect *e, const char *host, const struct counters *c)
 {
-    const struct format *f = &mr__job_reader(&r->job)->format;
+    const struct format *f = &r->job.format;
     uint64_t bytes = e->phase == SCHED_MAP ? mr__plan_task_work(&r->plan, f, &r->plan.splits[e->task])
                                            : c->built_in[MR_SHUFFLE_BYTES];
     sched_idle_finished(&r->idle, e, bytes, host);

@@ -184,11 +184,6 @@ static void run_assigned(struct local *l)
     struct task t;
 
     l->assigned = false;
-    if (e.phase == SCHED_REDUCE && !mr__run_may_reduce(l->run)) {
-        l->over = true;
-        if (mr__retreat_may_help(l->run, e.phase)) mr__retreat(l->run);
-        return;
-    }
     make_task(l, &e, &t);
     mr__task_run(&l->run->job, &l->programs, &t, &at, &result);
     stop_if_asked(l->run);

@@ -127,7 +127,7 @@ void mr__progress_begin(struct progress *p, const struct run *r)
                            .output = r->o->output,
                            .directory = r->place.path,
                            .phase = "",
-                           .stage = r->chain ? mr__run_reader_no(r) : 0,
+                           .stage = r->chain ? r->chain->no : 0,
                            .stages = r->chain ? r->chain->of : 0,
                            .maps = (uint32_t)plan->splits_n,
                            .reduces = r->job.reducers,

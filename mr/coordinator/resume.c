@@ -24,8 +24,7 @@
 #include "mr/worker/estate.h"
 #include "mr/job/state/journal.h"
 #include "mr/coordinator/standby.h"
-#include "mr/tables/account.h"
-#include "mr/tables/header.h"
+#include "mr/shuffle/fold.h"
 #include "mr/task/piece.h"
 #include "mr/util.h"
 #include "mr/worker/workdir.h"
@@ -53,7 +52,7 @@ static int read_description(struct run *r, const char *path, struct jobfile *f)
         buf_printf(&r->why, "the job %s never began; start it again", path);
     else if (rc == QE_VERSION)
         buf_printf(&r->why,
-                   "the job %s was started by a release before 0.12.0, or by a later one than this; finish it with "
+                   "the job %s was started by another release, and this one cannot continue it; finish it with "
                    "that release, or remove it and its finished files with mr cancel and start it again",
                    path);
     else if (rc < 0)
@@ -149,11 +148,11 @@ int mr__resume_take(struct run *r)
 {
     char *path = mr__jobdir_find(r->o->resume, &r->why);
     struct jobfile f = {0};
+    if (path) mr__jobdir_await_birth(path);
     int rc = path ? read_description(r, path, &f) : -ENOENT;
 
     uint64_t beat_ns = f.job.beat_ns; /* of the previous coordinator */
     if (rc == 0) rc = mr__job_set_limits(&f.job, r->o, &r->why);
-    if (rc == 0 && f.job.format.each) rc = mr__each_check_command(&f.job, &r->why); /* 0.12.0 only warned. */
     if (rc == 0 && r->settings && r->settings->command) rc = resume_each(r, &f.job);
     if (rc == 0)
         rc = r->chain ? take_of_chain(r, path) : mr__resume_turn(path, r->o->standby, beat_ns, &r->place, &r->why);
@@ -265,12 +264,10 @@ static uint32_t check_pieces(struct replay *p)
 static void compare_programs(struct run *r)
 {
     r->valid = mr__fingerprint_compare(&r->job, r->place.path, r->place.epoch);
-    mr__header_order_by_value(&r->job.format); /* Release 0.12.0 compared a named key as text. */
-    bool reads_table = mr__reads_table(&r->job.format) || mr__reads_table(&mr__job_reader(&r->job)->format);
-    if (reads_table && r->valid.rules > r->valid.map) {
+    if (mr__fold_suits(&r->job) && r->valid.rules > r->valid.map) {
         r->valid.map = r->valid.rules;
         r->valid.reduce = (uint32_t)max_u64(r->valid.reduce, r->valid.map);
-        mr__say("the previous release has read tables by other rules, so its tasks run again");
+        mr__say("the previous release has stored totals in another form, so its tasks run again");
     } else if (r->valid.map == r->place.epoch) {
         mr__say("the map or combine program has changed since the job last ran, so all tasks run again");
     } else if (r->valid.reduce == r->place.epoch) {

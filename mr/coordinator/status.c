@@ -45,7 +45,7 @@ static const char *state_word(const char *path, const struct job_look *l, const 
 {
     switch (l->state) {
     case JOB_UNBORN:
-        return mr__owner_dead(l->owner) ? "never began" : "starting";
+        return mr__jobdir_stillborn(path, l) ? "never began" : "starting";
     case JOB_DONE:
         return "done";
     case JOB_CANCELLED:
@@ -71,9 +71,11 @@ static void report_one(void *arg, const char *path)
     if (mr__jobdir_look(path, &l) < 0) return;
     uint32_t epoch = l.state == JOB_LIVE ? l.epoch : mr__jobdir_last_epoch(path);
     char *output = mr__jobdir_output(path);
+    if (!output) output = mr__jobdir_output_here(path);
     char *progress = own_file(path, epoch, r->json ? "progress.json" : "progress"),
          *failed = own_file(path, epoch, "failed");
     const char *state = state_word(path, &l, failed);
+    if (!failed && mr__jobdir_stillborn(path, &l)) failed = str_printf("it has left nothing to resume; start it again");
 
     if (l.address) l.address[strcspn(l.address, "\t")] = 0; /* what is behind it is for workers */
     if (r->json) {
@@ -86,9 +88,9 @@ static void report_one(void *arg, const char *path)
     } else {
         char *lf = progress ? strchr(progress, '\n') : NULL;
         if (lf) *lf = 0;
-        for (char *p = output; p && *p; p++)
+        for (char *p = output; *p; p++)
             if ((unsigned char)*p < ' ') *p = '?'; /* a line a job */
-        buf_printf(b, "%-12s %-11s %s  %s\n", mr__jobdir_id(path), state, output ? output : "?", progress ? progress : "");
+        buf_printf(b, "%-12s %-11s %s  %s\n", mr__jobdir_id(path), state, output, progress ? progress : "");
         if (failed) buf_printf(b, "             %.*s\n", (int)strcspn(failed, "\n"), failed);
     }
     r->jobs++;
@@ -145,12 +147,13 @@ static int cancel(const char *path)
 {
     struct job_look l;
     int rc;
+    mr__jobdir_await_birth(path);
     do {
         if ((rc = mr__jobdir_look(path, &l)) < 0) return rc;
         if (l.state == JOB_LIVE) rc = mr__jobdir_abolish(path, l.epoch);
         if (l.state == JOB_DONE) rc = -EALREADY;
         if (l.state == JOB_CANCELLED) rc = mr__rmtree(path);
-        if (l.state == JOB_UNBORN) rc = mr__owner_dead(l.owner) ? mr__rmtree(path) : -EBUSY;
+        if (l.state == JOB_UNBORN) rc = mr__jobdir_stillborn(path, &l) ? mr__rmtree(path) : -EBUSY;
         mr__look_free(&l);
     } while (rc == -ESTALE); /* it has got another coordinator, or is being published */
     return rc;

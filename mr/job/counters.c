@@ -7,10 +7,7 @@
 #include "mr/tables/account.h"
 #include "mr/util.h"
 
-/* It is no valid name. The counters of the feeder follow it. */
-#define FEEDER_MARK slice_of("", 1)
-
-static void free_own(struct counters *c)
+void mr__counters_free(struct counters *c)
 {
     for (size_t i = 0; i < c->user_n; i++) free(c->user[i].name);
     free(c->user);
@@ -20,13 +17,6 @@ static void free_own(struct counters *c)
     mr__account_free(c->account);
     buf_free(&c->earlier_accounts);
     *c = (struct counters){0};
-}
-
-void mr__counters_free(struct counters *c)
-{
-    if (c->feeder) free_own(c->feeder);
-    free(c->feeder);
-    free_own(c);
 }
 
 static bool good_name(struct slice name)
@@ -77,7 +67,7 @@ bool mr__counters_merge(struct counters *into, const struct counters *from)
     return complete;
 }
 
-static void encode_own(struct buf *b, const struct counters *c, struct slice feeder)
+void mr__counters_encode(struct buf *b, const struct counters *c)
 {
     for (int i = 0; i < MR_COUNTERS_BUILT_IN; i++) put_u64(b, c->built_in[i]);
     mr__heavy_encode(b, c->heavy);
@@ -86,25 +76,13 @@ static void encode_own(struct buf *b, const struct counters *c, struct slice fee
         put_slice16(b, slice_str(c->user[i].name));
         put_i64(b, c->user[i].n);
     }
-    if (feeder.n) {
-        put_slice16(b, FEEDER_MARK);
-        put_slice32(b, feeder);
-    }
     if (c->warnings.n == 0 && !c->account) return;
     put_u16(b, 0); /* An empty name introduces the warnings. */
     put_slice32(b, buf_slice(&c->warnings));
     if (c->account) mr__account_encode(b, c->account);
 }
 
-void mr__counters_encode(struct buf *b, const struct counters *c)
-{
-    struct buf feeder = {0};
-    if (c->feeder) encode_own(&feeder, c->feeder, (struct slice){0});
-    encode_own(b, c, buf_slice(&feeder));
-    buf_free(&feeder);
-}
-
-static bool decode_own(struct slice in, struct counters *c, struct slice *feeder)
+bool mr__counters_decode(struct slice in, struct counters *c)
 {
     struct reader r = reader_of(in);
     bool ok = true;
@@ -119,25 +97,10 @@ static bool decode_own(struct slice in, struct counters *c, struct slice *feeder
             if (!r.bad && reader_left(&r)) c->account = mr__account_decode(&r);
             break;
         }
-        if (slice_eq(name, FEEDER_MARK)) {
-            *feeder = get_slice32(&r);
-            continue;
-        }
         int64_t n = get_i64(&r);
         ok = !r.bad && mr__counters_add(c, name, n);
     }
-    return ok && reader_done(&r);
-}
-
-bool mr__counters_decode(struct slice in, struct counters *c)
-{
-    struct slice feeder = {0}, nested = {0};
-    bool ok = decode_own(in, c, &feeder);
-    if (ok && feeder.n) {
-        c->feeder = xcalloc(1, sizeof *c->feeder);
-        ok = decode_own(feeder, c->feeder, &nested) && !nested.n;
-    }
-    if (ok) return true;
+    if (ok && reader_done(&r)) return true;
     mr__counters_free(c);
     return false;
 }

@@ -37,7 +37,6 @@ struct counters {
     struct buf warnings;               /* warning.h */
     struct mr_account *account;        /* tables/account.h; NULL: none. Merging leaves it out. */
     struct buf earlier_accounts;       /* of a chain's earlier jobs, as members of a JSON object */
-    struct counters *feeder;           /* of a map task's other job (struct job); NULL: none. Merging leaves it out. */
 };
 
 void mr__counters_free(struct counters *c);

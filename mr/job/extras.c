@@ -40,8 +40,7 @@
  * and 8 --by or a summary has sort keys. With 8, bytes32 their texts, each with a NUL, and u8 n, n x sort key follow.
  * --by without --compute marks a job of mr/tables/grouping.h.
  *
- * Tag 30 is the u64 split size of a plan whose cuts in CSV files are guesses. Tag 31 is the whole job that
- * runs inside this one's map tasks, whose files and splits the plan then has. */
+ * Tag 30 is the u64 split size of a plan whose cuts in CSV files are guesses. */
 #include "mr/job/extras.h"
 
 #include <ctype.h>
@@ -208,7 +207,6 @@ enum tag {
     TAG_QUERY = 22,
     TAG_HIDES_ROWS = 23,
     TAG_GUESSED_STEP = 30,
-    TAG_FEEDER = 31,
 };
 
 static void code_switch(struct codec c, bool *on)
@@ -292,7 +290,7 @@ static void code_command(struct codec c, struct job *j)
 }
 
 /* Writes nothing for a default value or an unknown tag. */
-static void code_field(struct codec c, unsigned tag, struct job *j, struct slice *feeder)
+static void code_field(struct codec c, unsigned tag, struct job *j)
 {
     struct format *f = &j->format;
     switch (tag) {
@@ -362,20 +360,17 @@ static void code_field(struct codec c, unsigned tag, struct job *j, struct slice
     case TAG_GUESSED_STEP:
         if (c.reads || j->planning.guessed_step) code_u64(c, j->planning.guessed_step);
         break;
-    case TAG_FEEDER:
-        code_rest(c, *feeder);
-        break;
     default:
         codec_expect(c, false);
     }
 }
 
-static void encode_fields(struct buf *b, struct job *j, struct slice *feeder)
+static void encode_fields(struct buf *b, struct job *j)
 {
     struct buf value = {0};
     for (unsigned tag = TAG_PRESENT; tag <= UINT8_MAX; tag++) {
         buf_clear(&value);
-        code_field(codec_writing(&value), tag, j, feeder);
+        code_field(codec_writing(&value), tag, j);
         if (value.n == 0 && tag != TAG_PRESENT) continue;
         put_u8(b, (uint8_t)tag);
         put_slice32(b, buf_slice(&value));
@@ -383,18 +378,18 @@ static void encode_fields(struct buf *b, struct job *j, struct slice *feeder)
     buf_free(&value);
 }
 
-static void decode_fields(struct reader *r, struct job *j, struct slice *feeder)
+static void decode_fields(struct reader *r, struct job *j)
 {
     for (uint8_t previous = 0; !r->bad && reader_left(r);) {
         uint8_t tag = get_u8(r);
         struct reader value = reader_of(get_slice32(r));
-        if (!r->bad && tag > previous) code_field(codec_reading(&value), tag, j, feeder);
+        if (!r->bad && tag > previous) code_field(codec_reading(&value), tag, j);
         if (tag <= previous || !reader_done(&value)) r->bad = true;
         previous = tag;
     }
 }
 
-void mr__extras_code(struct codec c, struct job *j, struct slice *feeder)
+void mr__extras_code(struct codec c, struct job *j)
 {
     struct format *f = &j->format;
     code_u32(c, j->maps);
@@ -411,8 +406,8 @@ void mr__extras_code(struct codec c, struct job *j, struct slice *feeder)
     if (c.reads) {
         f->window = j->memory;
         f->table.summary = summary_of(j);
-        decode_fields(c.in, j, feeder);
+        decode_fields(c.in, j);
     } else {
-        encode_fields(c.out, j, feeder);
+        encode_fields(c.out, j);
     }
 }

@@ -7,7 +7,7 @@
 /* Sets them from the options and the job's programs. Returns 0, or -EINVAL and `why`. */
 int mr__extras_apply(struct job *j, const struct mr_settings *s, const struct programs *p, struct buf *why);
 
-/* `feeder` is the encoding of the job's feeder, or empty. Reading fails if a field is invalid. */
-void mr__extras_code(struct codec c, struct job *j, struct slice *feeder);
+/* Reading fails if a field is invalid. */
+void mr__extras_code(struct codec c, struct job *j);
 
 #endif

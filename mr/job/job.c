@@ -53,7 +53,7 @@ static int check_options(const struct mr_options *o, struct buf *why)
     return 0;
 }
 
-static int set_limits(struct job *j, const struct mr_options *o, struct buf *why)
+int mr__job_set_limits(struct job *j, const struct mr_options *o, struct buf *why)
 {
     if (o->memory_bytes && o->memory_bytes < MEMORY_MIN) {
         buf_printf(why, "--memory must be at least %llu MiB", MEMORY_MIN / MIB);
@@ -70,12 +70,6 @@ static int set_limits(struct job *j, const struct mr_options *o, struct buf *why
     if (o->worker_timeout_s) j->beat_ns = o->worker_timeout_s * NS_PER_S / 8;
     j->format.window = j->memory;
     return 0;
-}
-
-int mr__job_set_limits(struct job *j, const struct mr_options *o, struct buf *why)
-{
-    int rc = j->feeder ? set_limits(j->feeder, o, why) : 0;
-    return rc < 0 ? rc : set_limits(j, o, why);
 }
 
 /* What the application wants, where the user did not say. */
@@ -195,7 +189,7 @@ int mr__job_make(const struct mr_options *o, const struct mr_settings *s, struct
     return rc < 0 ? rc : make_resolved(&resolved, s, out, why);
 }
 
-static void free_own(struct job *j)
+void mr__job_free(struct job *j)
 {
     free(j->id);
     free(j->map);
@@ -210,14 +204,7 @@ static void free_own(struct job *j)
     *j = (struct job){0};
 }
 
-void mr__job_free(struct job *j)
-{
-    if (j->feeder) free_own(j->feeder);
-    free(j->feeder);
-    free_own(j);
-}
-
-static void code_own(struct codec c, struct job *j, struct slice *feeder)
+static void code_job(struct codec c, struct job *j)
 {
     mr__code_text(c, &j->id);
     mr__code_text(c, &j->map);
@@ -232,21 +219,10 @@ static void code_own(struct codec c, struct job *j, struct slice *feeder)
     mr__format_code(c, &j->format);
     mr__code_text(c, &j->lab);
     code_u32(c, j->lab_maps);
-    if (codec_expect(c, j->reduce)) mr__extras_code(c, j, feeder);
+    if (codec_expect(c, j->reduce)) mr__extras_code(c, j);
 }
 
-static void encode_own(struct buf *b, const struct job *j, struct slice feeder)
-{
-    code_own(codec_writing(b), (struct job *)j, &feeder);
-}
-
-void mr__job_encode(struct buf *b, const struct job *j)
-{
-    struct buf feeder = {0};
-    if (j->feeder) encode_own(&feeder, j->feeder, (struct slice){0});
-    encode_own(b, j, buf_slice(&feeder));
-    buf_free(&feeder);
-}
+void mr__job_encode(struct buf *b, const struct job *j) { code_job(codec_writing(b), (struct job *)j); }
 
 /* Shorter ones would keep a worker from anything else. */
 static bool sane_time(uint64_t ns) { return ns >= NS_PER_MS && ns <= TIMEOUT_MAX_NS; }
@@ -257,15 +233,6 @@ static bool sane(const struct job *j)
            j->attempts && j->attempts[0] == '/' && (j->reducers == 0) == j->format.each && j->reducers <= MR_REDUCERS_MAX &&
            j->memory >= MEMORY_MIN && sane_time(j->task_timeout_ns) && sane_time(j->beat_ns) && mr__join_is_sane(j) &&
            mr__query_is_sane(j);
-}
-
-static bool decode_own(struct slice in, struct job *out, struct slice *feeder)
-{
-    struct reader r = reader_of(in);
-
-    *out = (struct job){0};
-    code_own(codec_reading(&r), out, feeder);
-    return reader_done(&r) && sane(out);
 }
 
 void mr__job_code(struct codec c, struct job *j)
@@ -279,25 +246,21 @@ void mr__job_code(struct codec c, struct job *j)
 
 int mr__job_decode(struct slice in, struct job *out)
 {
-    struct slice feeder = {0}, nested = {0};
-    bool valid = decode_own(in, out, &feeder);
-    if (valid && feeder.n) {
-        out->feeder = xmalloc(sizeof *out->feeder);
-        valid = decode_own(feeder, out->feeder, &nested) && !nested.n && out->feeder->format.order.map_only &&
-                !out->feeder->format.each && !out->format.order.map_only;
-    }
-    if (valid) return 0;
+    struct reader r = reader_of(in);
+    *out = (struct job){0};
+    code_job(codec_reading(&r), out);
+    if (reader_done(&r) && sane(out)) return 0;
     mr__job_free(out);
     return -EBADMSG;
 }
 
 struct format mr__job_input_format(const struct job *j)
 {
-    const struct format *f = &mr__job_reader(j)->format;
+    const struct format *f = &j->format;
     return f->table.join.kind ? mr__join_format(f, MR_JOIN_INPUT) : *f;
 }
 
-static int open_own(const struct job *j, struct programs *out, struct buf *why)
+int mr__programs_open(const struct job *j, struct programs *out, struct buf *why)
 {
     *out = (struct programs){.combines = j->combine != NULL};
     if (j->format.table.join.kind) out->lookup = xcalloc(1, sizeof *out->lookup);
@@ -307,15 +270,7 @@ static int open_own(const struct job *j, struct programs *out, struct buf *why)
     return rc;
 }
 
-int mr__programs_open(const struct job *j, struct programs *out, struct buf *why)
-{
-    int rc = open_own(j, out, why);
-    if (rc < 0 || !j->feeder) return rc;
-    out->feeder = xmalloc(sizeof *out->feeder);
-    return open_own(j->feeder, out->feeder, why);
-}
-
-static void close_own(struct programs *p)
+void mr__programs_close(struct programs *p)
 {
     mr__program_close(&p->map);
     mr__program_close(&p->combine);
@@ -323,12 +278,4 @@ static void close_own(struct programs *p)
     if (p->lookup) mr__lookup_close(p->lookup);
     free(p->lookup);
     p->lookup = NULL;
-}
-
-void mr__programs_close(struct programs *p)
-{
-    if (p->feeder) close_own(p->feeder);
-    free(p->feeder);
-    p->feeder = NULL;
-    close_own(p);
 }

@@ -28,7 +28,6 @@ struct job {
     uint32_t reducers;                 /* of a map-only job: the tasks that copy the map outputs into parts */
     uint32_t maps;                     /* map tasks, once the job is planned */
     bool force;                        /* see struct mr_extras */
-    struct job *feeder;                /* the previous job of the chain, if it runs inside this one's map tasks */
     struct mr_planning planning;
     bool has_umask;                    /* It is the current coordinator's, and is not stored. */
     uint16_t umask;
@@ -51,8 +50,6 @@ void mr__job_encode(struct buf *b, const struct job *j);
 int mr__job_decode(struct slice in, struct job *out);              /* -EBADMSG */
 void mr__job_code(struct codec c, struct job *j);                  /* the same, behind a u32 length */
 
-/* Returns the job whose mapper reads the planned files. */
-static inline const struct job *mr__job_reader(const struct job *j) { return j->feeder ? j->feeder : j; }
 /* Returns the format in which the job reads --input. It borrows from the job. */
 struct format mr__job_input_format(const struct job *j);
 
@@ -66,7 +63,6 @@ struct programs {
     struct program map, combine, reduce;
     bool combines;
     struct mr_lookup *lookup;          /* the other table of a join, which stays from one map task to the next */
-    struct programs *feeder;           /* NULL unless the job has one */
 };
 int mr__programs_open(const struct job *j, struct programs *out, struct buf *why);
 void mr__programs_close(struct programs *p);

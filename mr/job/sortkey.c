@@ -38,7 +38,7 @@ static bool take_position(const char **text, bool end, struct sort_position *out
 static const char *key_problem(const struct sort_key *key)
 {
     int kinds = __builtin_popcount(key->flags & KINDS) + ((key->flags & TEXT_KINDS) != 0);
-    if (key->from.field == 0 || key->flags >= 2 * SORT_JSON) return "a value is out of range";
+    if (key->from.field == 0 || key->flags >= 4 * SORT_TIME) return "a value is out of range";
     if (key->to.field && key->to.field < key->from.field) return "the key ends before it starts";
     return kinds > 1 ? "its options are incompatible" : NULL;
 }
@@ -88,7 +88,4 @@ void mr__sort_key_code(struct codec c, struct sort_key *key)
     code_u32(c, key->to.character);
     code_u32(c, key->flags);
     codec_expect(c, !key_problem(key));
-    if (!c.reads || !(key->flags & SORT_JSON)) return;
-    key->flags ^= SORT_JSON;
-    if (mr__sorts_plainly(key->flags)) key->flags |= SORT_CELL;
 }

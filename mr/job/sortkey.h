@@ -25,7 +25,7 @@ enum sort_flag {
     SORT_RANDOM = 1 << 11,    /* R */
     SORT_CELL = 1 << 12,      /* With n, g or h, other text and then empty cells follow the numbers. */
     SORT_TIME = 1 << 13,      /* t: times, other text and empty cells, in this order */
-    SORT_JSON = 1 << 14,      /* Release 0.12.0 stored it for cells of JSON. It is decoded as SORT_CELL. */
+    /* The next bit has no meaning, but occurs in the descriptions of finished jobs. */
 };
 
 #define SORT_OPTIONS "bdfghiMnRrtV"

@@ -30,7 +30,7 @@ bool mr__splits_can_change_result(const struct job *j)
     if (!mr__program_is_built_in(j->map) || f->order.map_only) return true;
     if (j->combine && (strcmp(j->combine, j->reduce) != 0 || !mr__program_is_built_in(j->combine))) return true;
     bool has_fixed_parts = j->reducers > 1 && !j->planning.fits_reducers;
-    if (f->table.join.kind) return has_fixed_parts || f->compression != MR_COMPRESS_NONE;
+    if (mr__writes_joined_rows(f)) return has_fixed_parts || f->compression != MR_COMPRESS_NONE;
     return has_fixed_parts && f->partition == MR_PARTITION_RANGE;
 }
 

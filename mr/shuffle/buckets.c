@@ -58,7 +58,10 @@ void mr__buckets_free(struct mr_buckets *b)
     free(b);
 }
 
-uint64_t mr__buckets_bytes(const struct mr_buckets *b) { return b->arena.bytes + b->pairs * sizeof *b->entries; }
+uint64_t mr__buckets_bytes(const struct mr_buckets *b)
+{
+    return b->arena.bytes - b->arena.left + b->pairs * sizeof *b->entries;
+}
 
 static inline rank rank_of(uint32_t part, struct slice key)
 {

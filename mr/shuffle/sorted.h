@@ -21,15 +21,6 @@ struct sink {
     int err;                           /* 0, or the first error; what comes after it is dropped */
 };
 
-/* Passes on a pair of a map-only job, in which a pair without a value is a line. */
-static inline void sink_put_row(struct sink *s, struct slice key, struct slice value)
-{
-    if (s->line && value.n == 0)
-        s->line(s, key);
-    else
-        s->pair(s, key, value);
-}
-
 /* Writes a pair as memory and run files hold it: u32 key length, u32 value length, key, value. */
 static inline void record_store(uint8_t *to, struct slice key, struct slice value)
 {

@@ -51,19 +51,12 @@ static uint32_t file_of(const struct plan *plan, struct mr_place place)
     return (uint32_t)min_u64(place.file - s->more - 1, plan->files_n - 1);
 }
 
-/* A job with a feeder reads rows that are in no file. */
-#define UNSTORED "the result of the previous job"
-
 /* Appends "FILE, line N", and with `shows_row` also that line. */
 static void put_place(const struct mr_audit *audit, struct mr_place place, bool shows_row, struct buf *out)
 {
     uint32_t index = file_of(audit->plan, place);
     struct format f = audit->job->format;
     struct buf row = {0};
-    if (audit->job->feeder) {
-        buf_printf(out, UNSTORED);
-        return;
-    }
     if (f.table.join.kind) f = mr__join_format(&f, index < f.table.join.other.files ? MR_JOIN_OTHER : MR_JOIN_INPUT);
     mr__input_locate(&audit->plan->files[index], &f, place.offset, out, &row);
     if (shows_row && row.n) buf_printf(out, ": '%s'", text_show(text_skip_bom(buf_slice(&row))).text);
@@ -102,9 +95,7 @@ static const struct mr_evidence *next_evidence(const struct mr_audit *audit, str
 /* Adds the evidence to that of its file's column, and returns all that is known about it. */
 static uint64_t gather(const struct mr_audit *audit, struct omap *columns, const struct mr_evidence *e)
 {
-    const struct job *feeder = audit->job->feeder;
-    struct mr_place place = e->example.place;
-    uint32_t key[] = {feeder ? mr__job_part_of_task(feeder, place.task) : file_of(audit->plan, place), e->column};
+    uint32_t key[] = {file_of(audit->plan, e->example.place), e->column};
     uint64_t shows = 0;
     mr__name_get(columns, slice_of(key, sizeof key), &shows);
     mr__name_put(columns, slice_of(key, sizeof key), shows | e->shows);
@@ -160,7 +151,7 @@ static bool explain_ambiguity(const struct mr_audit *audit, struct buf *why)
 
 static const char *file_name(const struct mr_audit *audit, const struct mr_evidence *e)
 {
-    return audit->job->feeder ? UNSTORED : mr__input_name(&audit->plan->files[file_of(audit->plan, e->example.place)]);
+    return mr__input_name(&audit->plan->files[file_of(audit->plan, e->example.place)]);
 }
 
 bool mr__audit_copies_doubt(const struct mr_audit *audit)

@@ -81,12 +81,12 @@ void mr__grouping_advise(struct mr_rows *rows, const struct mr_column *column, s
         mr__rows_advise(rows, column, cell, &rows->problem);
 }
 
-static bool put_cell(struct context *x, struct slice cell, struct buf *out)
+static bool put_cell(struct mr_rows *rows, struct slice cell, struct buf *out)
 {
-    const struct format *f = x->c->format;
+    const struct format *f = rows->task->format;
     if (mr__put_between_tabs(out, cell, mr__has_quotes(f) || f->table.join.quotes)) return true;
-    buf_clear(&x->rows->problem);
-    buf_printf(&x->rows->problem, "the %s '%s' has a TAB, which only --%s-format csv can quote",
+    buf_clear(&rows->problem);
+    buf_printf(&rows->problem, "the %s '%s' has a TAB, which only --%s-format csv can quote",
                mr__summarizes(f) ? "key" : "cell", text_show(cell).text, mr__summarizes(f) ? "output" : "input");
     return false;
 }
@@ -96,16 +96,16 @@ static enum mr_period period_of(const struct selection *s, size_t key)
     return s->periods ? s->periods[key].period : MR_NO_PERIOD;
 }
 
-static bool put_key(struct context *x, size_t key, struct slice cell, struct buf *out)
+bool mr__grouping_cell(struct mr_rows *rows, const struct selection *s, size_t key, struct slice cell,
+                       struct slice rest, struct buf *out)
 {
-    const struct selection *s = x->selection;
-    if (!period_of(s, key)) return put_cell(x, cell, out);
+    if (!period_of(s, key)) return put_cell(rows, cell, out);
     cell = text_trim(cell);
     if (cell.n == 0) return true;
-    enum mr_time_fault fault = mr__rows_period(x->rows, s, key, cell, mr__selection_after(s, key), out);
+    enum mr_time_fault fault = mr__rows_period(rows, s, key, cell, rest, out);
     if (!fault) return true;
-    mr__rows_blame_time(x->rows, s->columns[key], cell, fault);
-    mr__grouping_advise(x->rows, &(struct mr_column){.evidence.column = s->columns[key]}, cell);
+    mr__rows_blame_time(rows, s->columns[key], cell, fault);
+    mr__grouping_advise(rows, &(struct mr_column){.evidence.column = s->columns[key]}, cell);
     return false;
 }
 
@@ -116,7 +116,8 @@ bool mr__grouping_key(struct context *x, struct dialect d, struct slice *row, st
         struct slice field = slice_of(row->p, mr__fields_length(d, *row, 1));
         *row = slice_after(*row, min_u64(field.n + 1, row->n));
         if (i) put_u8(out, '\t');
-        ok = put_key(x, i, mr__key_text(x->c->format, d, field, space), out);
+        ok = mr__grouping_cell(x->rows, x->selection, i, mr__key_text(x->c->format, d, field, space),
+                               mr__selection_after(x->selection, i), out);
     }
     return ok;
 }
@@ -127,7 +128,7 @@ static bool put_value(struct context *x, uint32_t column, struct slice cell, str
     for (size_t i = 0; i < x->c->format->table.query->keys_n; i++)
         if (x->selection->columns[i] == column && !period_of(x->selection, i)) return true;
     put_u8(out, '\t');
-    return mr__is_missing(x->rows->missing, column, cell) || put_cell(x, cell, out);
+    return mr__is_missing(x->rows->missing, column, cell) || put_cell(x->rows, cell, out);
 }
 
 bool mr__grouping_value(struct context *x, struct slice row, struct buf *space, struct buf *out)

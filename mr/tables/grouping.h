@@ -16,6 +16,10 @@ int mr__grouping_resolve(struct format *f, struct slice header, struct buf *why)
  */
 bool mr__grouping_key(struct context *x, struct dialect d, struct slice *row, struct buf *space, struct buf *out);
 
+/* Appends one such cell, which has the form of key_text.h. `rest` is the line after it. */
+bool mr__grouping_cell(struct mr_rows *rows, const struct selection *s, size_t key, struct slice cell,
+                       struct slice rest, struct buf *out);
+
 /* Appends the rest of the reducer's line, from what mr__grouping_key() has left of the row. */
 bool mr__grouping_value(struct context *x, struct slice row, struct buf *space, struct buf *out);
 

@@ -87,7 +87,9 @@ static bool divide_range(struct format *f, uint32_t i)
     return true;
 }
 
-bool mr__header_order_by_value(struct format *f)
+/* Lets the resolved keys without options sort by value, if they are names or cells of JSON. Returns false if their
+ * ranges have too many columns. */
+static bool order_by_value(struct format *f)
 {
     for (uint32_t i = 0; i < f->order.keys_n; i++) {
         struct sort_key *key = &f->order.keys[i];
@@ -112,7 +114,7 @@ static int resolve_keys(struct job *j, struct slice header, struct buf *why)
     int rc = 0;
     for (uint32_t i = 0; rc == 0 && i < f->order.keys_n; i++)
         if (f->table.key_texts[i]) rc = resolve_key(f, i, &scope, why);
-    if (rc == 0 && !mr__header_order_by_value(f)) {
+    if (rc == 0 && !order_by_value(f)) {
         buf_printf(why, "--sort-key may name at most %u columns", MR_SORT_KEYS_MAX);
         rc = -EINVAL;
     }

@@ -11,10 +11,6 @@
 /* Reads the first header of a new job's input, and completes the job's format. Returns 0, or an error and `why`. */
 int mr__header_plan(struct job *j, struct plan *plan, struct buf *why);
 
-/* Lets the resolved keys without options sort by value, if they are names or cells of JSON. Returns false if their
- * ranges have too many columns. */
-bool mr__header_order_by_value(struct format *f);
-
 /* For a table whose files are all empty, returns -EINVAL and `why` if the job needs their header, and otherwise 0. */
 int mr__header_refuse_absence(const struct format *f, const struct plan *plan, struct buf *why);
 

@@ -6,6 +6,7 @@
 
 #include "mr/tables/lookup.h"
 #include "mr/tables/columns.h"
+#include "mr/tables/query.h"
 #include "mr/util.h"
 
 #define MAKE_TABLE                                                                                                     \
@@ -35,16 +36,23 @@ static bool is_users_join(const char *program, const struct mr_settings *s)
     return own;
 }
 
-static const char *check_options(const struct mr_options *o, const struct mr_settings *s)
+static const char *check_tables(const struct mr_options *o, const struct mr_settings *s)
 {
-    if (!names_join(o->map)) return "--with, --on and --join apply only to --app join";
-    if (!names_join(o->reduce) || (o->combine && strcmp(o->combine, "none") != 0))
-        return "a join takes no other reducer or combiner; write --app join, and process its result after --then";
     if (!s->join.with_n || !s->join.on_n) return "a join needs --with FILES and --on COLUMNS, " EXAMPLE;
     if (o->input_format == MR_IN_JSONL || (s->query && s->query->blanks))
         return o->input_format == MR_IN_JSONL || s->extras.header ? MAKE_TABLE " --header" : MAKE_TABLE;
     if ((o->input_format != MR_IN_LINES && o->input_format != MR_IN_CSV) || s->record_lines > 1)
         return "a join reads tables; use --input-format lines or csv, without --record-lines";
+    return NULL;
+}
+
+static const char *check_options(const struct mr_options *o, const struct mr_settings *s)
+{
+    if (!names_join(o->map)) return "--with, --on and --join apply only to --app join and to a summary";
+    if (!names_join(o->reduce) || (o->combine && strcmp(o->combine, "none") != 0))
+        return "a join takes no other reducer or combiner; write --app join, and process its result after --then";
+    const char *problem = check_tables(o, s);
+    if (problem) return problem;
     if (o->output_format == MR_OUT_PAIRS || o->output_format == MR_OUT_RAW)
         return "a join writes a table; use --output-format lines or csv";
     if (s->columns)
@@ -60,9 +68,10 @@ int mr__join_resolve(struct mr_options *o, const struct mr_settings *s, struct b
     bool has_options = s->join.with_n || s->join.on_n || s->join.kind;
     bool is_named = names_join(o->map) && !s->command && !is_users_join(o->map, s);
     if (!has_options && !is_named && !(o->reduce && strcmp(o->reduce, MR_JOIN_PROGRAM) == 0)) return 0;
-    const char *problem = check_options(o, s);
+    bool summarizes = mr__names_summary(o->map) && mr__names_summary(o->reduce);
+    const char *problem = summarizes ? check_tables(o, s) : check_options(o, s);
     if (problem) return refuse(why, problem);
-    o->map = o->reduce = MR_JOIN_PROGRAM;
+    if (!summarizes) o->map = o->reduce = MR_JOIN_PROGRAM;
     return 0;
 }
 
@@ -140,7 +149,7 @@ struct format mr__join_format(const struct format *f, enum mr_join_side side)
 uint64_t mr__join_memory(const struct format *f)
 {
     const struct mr_join *join = &f->table.join;
-    return join->kind && f->order.map_only ? mr__lookup_memory(join->other.rows, join->other.bytes) : 0;
+    return mr__joins_in_memory(f) ? mr__lookup_memory(join->other.rows, join->other.bytes) : 0;
 }
 
 static void code_other(struct codec c, struct format *f)
@@ -183,6 +192,6 @@ bool mr__join_is_sane(const struct job *j)
 {
     bool maps = strcmp(j->map, MR_JOIN_PROGRAM) == 0;
     bool reduces = strcmp(j->reduce, MR_JOIN_PROGRAM) == 0;
-    if (!j->format.table.join.kind) return !maps && !reduces;
+    if (!mr__writes_joined_rows(&j->format)) return !maps && !reduces;
     return maps && reduces && !j->combine && j->format.output == MR_OUT_LINES;
 }

@@ -2,7 +2,7 @@
  *
  * If the other table (--with) fits into memory, the job is map-only, and each map task looks its rows up in that
  * table. Otherwise both tables are shuffled by their keys. In either case the other table's files come first in the
- * plan, but only in the second do they have splits. */
+ * plan, but only in the second do they have splits. A summary joins only in memory (join_summary.h). */
 #ifndef QFS_MR_TABLES_JOIN_H
 #define QFS_MR_TABLES_JOIN_H
 

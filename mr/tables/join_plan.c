@@ -72,7 +72,10 @@ static int learn_both(struct format *f, struct plan *input, struct plan *other, 
     struct buf header = {0};
     int rc = learn(f, MR_JOIN_INPUT, input, &tables[MR_JOIN_INPUT], &header, why);
     if (rc == 0) rc = learn_other(f, other, &tables[MR_JOIN_OTHER], &header, why);
-    if (f->table.copies_header && tables[MR_JOIN_INPUT].width) put_bytes(&f->table.output_header, buf_slice(&header));
+    if (mr__summarizes(f))
+        put_bytes(&f->table.header, buf_slice(&header));
+    else if (f->table.copies_header && tables[MR_JOIN_INPUT].width)
+        put_bytes(&f->table.output_header, buf_slice(&header));
     buf_free(&header);
     return rc;
 }
@@ -107,22 +110,21 @@ static bool has_room_for_files(const struct plan *input, const struct plan *othe
     return true;
 }
 
-/* Returns true, and records its size, if map tasks can hold the other table. */
-static bool fits(struct job *j, const struct plan_options *how, const struct plan *input, struct plan *other)
+/* Returns true, and records its size, if map tasks can hold the other table. A bad row leaves its `problem`. */
+static bool fits(struct job *j, const struct plan_options *how, const struct plan *input, struct plan *other,
+                 struct buf *problem)
 {
     struct measure m = {.how = how, .memory = j->memory, .files = input->files_n + other->files_n};
-    struct buf unused = {0};
     struct mr_join_scan scan = {.format = &j->format,
                                 .side = MR_JOIN_OTHER,
                                 .row = measure_row,
                                 .progress = measure_progress,
                                 .arg = &m,
                                 .warnings = &other->warnings,
-                                .why = &unused};
+                                .why = problem};
     bool ok = other->bytes <= j->memory && has_room_for_files(input, other);
     for (size_t i = 0; ok && i < other->files_n; i++)
         ok = other->files[i].size == 0 || mr__join_scan(&scan, &other->files[i], 0, other->files[i].size) == 0;
-    buf_free(&unused);
     if (!ok) return false;
     j->format.table.join.other.rows = m.rows;
     j->format.table.join.other.bytes = m.bytes;
@@ -151,16 +153,30 @@ static void prepend(struct plan *plan, struct plan *other)
     other->files_n = 0;
 }
 
+static int refuse_summary(struct slice problem, struct buf *why)
+{
+    if (problem.n)
+        buf_printf(why, "%.*s; a summary skips no row of --with, but a join can:", (int)problem.n, problem.p);
+    else
+        buf_printf(why, "a summary keeps the table of --with in memory, where it does not fit; raise --memory, or");
+    buf_printf(why, " join first with --app join, and summarize after --then");
+    return -EINVAL;
+}
+
 static int choose_method(struct job *j, uint64_t split_bytes, const struct plan_options *how, struct plan *input,
                          struct plan *other, struct buf *why)
 {
     struct format *f = &j->format;
     struct format format = mr__join_format(f, MR_JOIN_OTHER);
-    f->order.map_only = fits(j, how, input, other);
+    struct buf problem = {0};
+    bool in_memory = fits(j, how, input, other, &problem);
+    int rc = !in_memory && mr__summarizes(f) ? refuse_summary(buf_slice(&problem), why) : 0;
+    buf_free(&problem);
+    f->order.map_only = in_memory && !mr__summarizes(f);
     free(other->splits);
     other->splits = NULL;
     other->splits_n = other->bytes = 0;
-    int rc = f->order.map_only ? 0 : mr__plan_cut(other, split_bytes, &format, how, why);
+    if (rc == 0 && !in_memory) rc = mr__plan_cut(other, split_bytes, &format, how, why);
     f->table.join.other.files = (uint32_t)other->files_n;
     f->table.join.other.maps = (uint32_t)other->splits_n;
     if (rc == 0) prepend(input, other);
@@ -181,6 +197,7 @@ int mr__join_plan(struct job *j, const struct mr_options *o, uint64_t split_byte
     if (rc == 0 && !j->format.table.join.tables[MR_JOIN_INPUT].width) rc = mr__header_refuse_absence(&format, out, why);
     const struct mr_query *q = j->format.table.query;
     if (rc == 0 && out->files_n && q && q->missing) rc = mr__missing_check(&j->format, q->missing, why);
+    if (rc == 0 && mr__summarizes(&j->format)) rc = mr__join_summary_plan(&j->format, why);
     /* Without input the plan stays empty, which keeps --replace from deleting earlier results. */
     if (rc == 0 && out->files_n) rc = choose_method(j, split_bytes, &unselected, out, &other, why);
     mr__warnings_merge(&out->warnings, buf_slice(&other.warnings));

@@ -4,8 +4,8 @@
  * form a ring. A slot is 0, or holds 16 bits of the hash below 1 + the offset of the key's last entry. */
 #include "mr/tables/lookup.h"
 
+#include "mr/shuffle/arena.h"
 #include "mr/shuffle/sorted.h"
-#include "mr/shuffle/table.h"
 
 #define LINK_BYTES   8U
 #define LENGTH_BYTES 4U
@@ -25,13 +25,13 @@ void mr__lookup_open(struct mr_lookup *lookup, uint64_t rows, uint64_t bytes)
 {
     check(!lookup->slots);
     *lookup = (struct mr_lookup){.slots_n = slots_for(rows), .rows_left = rows, .capacity = rows * HEAD_BYTES + bytes};
-    lookup->slots = mr__table_pages_new(mr__lookup_memory(rows, bytes));
+    lookup->slots = mr__pages_new(mr__lookup_memory(rows, bytes));
     lookup->entries = (uint8_t *)(lookup->slots + lookup->slots_n);
 }
 
 void mr__lookup_close(struct mr_lookup *lookup)
 {
-    if (lookup->slots) mr__table_pages_free(lookup->slots, lookup->slots_n * sizeof *lookup->slots + lookup->capacity);
+    mr__pages_free(lookup->slots, lookup->slots_n * sizeof *lookup->slots + lookup->capacity);
     *lookup = (struct mr_lookup){0};
 }
 

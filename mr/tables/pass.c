@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "mr/input/scan.h"
-#include "mr/tables/groups.h"
+#include "mr/shuffle/fold.h"
 #include "mr/tables/key_text.h"
 #include "mr/util.h"
 
@@ -13,7 +13,7 @@
 struct source_field {
     size_t index;             /* in the row */
     struct mr_column *column; /* NULL: it is not read as a number */
-    uint32_t flags;           /* of a sort key */
+    uint32_t flags;           /* of a sort key; for a value, 1 if its distinct cells are counted */
 };
 
 struct mr_pass {
@@ -21,7 +21,7 @@ struct mr_pass {
     struct mr_rows *rows;
     const struct selection *selection;
     struct collect *out;
-    struct mr_groups *groups;         /* NULL for sum and count, which `out` folds */
+    struct mr_cell *cells;            /* the values of a row; NULL for the reducer count */
     const struct mr_missing *missing; /* NULL without --missing */
     struct dialect dialect;
     size_t least, most; /* fields of an ordinary row */
@@ -41,7 +41,7 @@ struct mr_pass {
 
 /* ---- planning ---- */
 
-static bool suits_totals(const struct mr_rows *rows, const struct selection *selection)
+static bool suits_totals(const struct mr_rows *rows, const struct selection *selection, bool folds)
 {
     const struct format *f = rows->task->format;
     if (mr__summarizes(f)) return true;
@@ -49,7 +49,7 @@ static bool suits_totals(const struct mr_rows *rows, const struct selection *sel
         return false;
     if (selection->count && selection->count != f->key_fields + f->sums) return false;
     if (f->table.summary == MR_SUMMARY_COUNT) return selection->count || !f->table.query;
-    return f->sums && (!f->table.summary || rows->task->groups);
+    return f->sums && folds;
 }
 
 static bool suits_sort(const struct mr_rows *rows, const struct selection *selection)
@@ -78,6 +78,9 @@ static void plan_totals(struct mr_pass *p, const struct format *f)
     p->values_n = mr__summarizes(f) ? f->table.query->values_n : f->sums;
     if (f->sums && !p->selection->count) p->most = min_u64(p->most, p->keys_n + p->values_n);
     for (uint32_t i = 0; i < p->keys_n + p->values_n; i++) p->fields[i] = source_of(p, i + 1);
+    if (mr__summarizes(f) || f->sums) p->cells = xcalloc(p->values_n + 1, sizeof *p->cells);
+    for (size_t i = 0; mr__summarizes(f) && f->table.query->is_distinct && i < p->values_n; i++)
+        p->fields[p->keys_n + i].flags = f->table.query->is_distinct[i];
 }
 
 /* The line of a group does not repeat such a column. */
@@ -117,7 +120,7 @@ struct mr_pass *mr__pass_new(enum mr_aim aim, struct mr_rows *rows, const struct
     const struct format *f = rows->task->format;
     const struct mr_query *q = f->table.query;
     if (!(mr__reads_lines(f) || f->input == MR_IN_CSV) || !mr__can_scan(rows->dialect)) return NULL;
-    if (aim == MR_AIM_TOTALS && !suits_totals(rows, selection)) return NULL;
+    if (aim == MR_AIM_TOTALS && !suits_totals(rows, selection, mr__collect_folder(out))) return NULL;
     if (aim == MR_AIM_SORT && !suits_sort(rows, selection)) aim = MR_AIM_OTHER;
     if (aim == MR_AIM_OTHER && (!q || f->input == MR_IN_JSONL || mr__divides_at_blanks(f))) return NULL;
     size_t room = selection->count + f->key_fields + 1 + f->order.keys_n + (q ? q->keys_n + q->values_n : 0);
@@ -127,7 +130,6 @@ struct mr_pass *mr__pass_new(enum mr_aim aim, struct mr_rows *rows, const struct
                           .selection = selection,
                           .out = out,
                           .collator = xcalloc(1, sizeof *p->collator),
-                          .groups = rows->task->groups,
                           .missing = q && q->missing ? rows->missing : NULL,
                           .dialect = rows->dialect,
                           .least = max_u64(selection->width, mr__rows_highest(rows, selection->highest)),
@@ -149,6 +151,7 @@ void mr__pass_free(struct mr_pass *p)
     buf_free(&p->value);
     mr__collator_free(p->collator);
     free(p->collator);
+    free(p->cells);
     free(p);
 }
 
@@ -220,39 +223,36 @@ INLINE bool find_key(struct mr_pass *p, const struct mr_row *row, struct slice t
     return true;
 }
 
-INLINE bool find_terms(const struct mr_pass *p, const struct mr_row *row, struct slice text, struct mr_term *term)
+INLINE bool find_value(const struct mr_pass *p, const struct mr_row *row, struct slice text, size_t i)
 {
-    const struct source_field *field = p->fields + p->keys_n, *end = field + p->values_n;
-    for (; field < end; field++, term++) {
-        struct slice cell = mr__row_field(row, text, field->index);
-        if (field->column && !p->missing && mr__term_parse(cell, term)) {
-            if (!mr__column_is_settled(field->column, cell)) return false;
-            continue;
-        }
-        *term = (struct mr_term){.scale = cell.n ? 0 : MR_TERM_EMPTY};
-        if (cell.n == 0) continue;
-        if (!find_filled_cell(p, row, text, field->index, &cell)) return false;
-        if (field->column && !(mr__term_parse(cell, term) && mr__column_is_settled(field->column, cell))) return false;
+    const struct source_field *field = &p->fields[p->keys_n + i];
+    struct mr_term *term = &p->cells[i].term;
+    struct slice cell = mr__row_field(row, text, field->index);
+    if (field->column && !p->missing && mr__term_parse(cell, term)) return mr__column_is_settled(field->column, cell);
+    *term = (struct mr_term){.scale = cell.n && !field->flags ? 0 : MR_TERM_EMPTY};
+    if (field->flags) {
+        p->cells[i].text = cell;
+        return cell.n == 0 || find_key_cell(p, row, text, p->keys_n + i, &p->cells[i].text);
     }
-    return true;
+    if (cell.n == 0) return true;
+    if (!find_filled_cell(p, row, text, field->index, &cell)) return false;
+    return !field->column || (mr__term_parse(cell, term) && mr__column_is_settled(field->column, cell));
 }
 
-INLINE bool add_to_totals(struct mr_pass *p, const struct mr_row *row, struct slice text, struct mr_term **terms)
+INLINE bool add_to_totals(struct mr_pass *p, const struct mr_row *row, struct slice text, struct mr_folder *folder,
+                          uint64_t *folded)
 {
-    struct slice key, cell;
+    struct slice key;
     if (!find_key(p, row, text, &key)) return false;
-    if (*terms) {
-        if (!find_terms(p, row, text, *terms)) return false;
-        *terms = mr__groups_add(p->groups, key);
-        return true;
-    }
-    if (p->values_n == 0) {
+    for (size_t i = 0; i < p->values_n; i++)
+        if (!find_value(p, row, text, i)) return false;
+    if (!p->cells) {
         mr__collect_number(p->out, key, 1);
         return true;
     }
-    const struct source_field *field = &p->fields[p->keys_n];
-    return find_filled_cell(p, row, text, field->index, &cell) && mr__column_is_settled(field->column, cell) &&
-           mr__collect_short(p->out, key, cell);
+    mr__fold_row(folder, key, p->cells);
+    ++*folded;
+    return true;
 }
 
 /* ---- sorting ---- */
@@ -320,7 +320,7 @@ static bool add_to_sort(struct mr_pass *p, const struct mr_row *row, struct slic
     bool has_rank = p->ranks_number && find_rank(p, row, text, &number);
     if (has_rank && p->dropped.scale != MR_TERM_EMPTY &&
         mr__term_compare(number, p->dropped) != (p->fields->flags & SORT_REVERSE ? 1 : -1)) {
-        mr__collect_recount(p->out, 0, 1);
+        mr__collect_count(p->out, 1);
         return true;
     }
     buf_clear(&p->collator->out);
@@ -379,17 +379,17 @@ INLINE enum mr_verdict look_first(struct mr_pass *p, enum mr_aim aim, const stru
 INLINE bool take_rows(struct mr_pass *p, enum mr_aim aim, struct slice *rest, uint64_t offset)
 {
     struct mr_rows *rows = p->rows;
-    struct mr_term *terms = aim == MR_AIM_TOTALS && p->groups ? mr__groups_terms(p->groups) : NULL;
+    struct mr_folder *folder = mr__collect_folder(p->out);
     struct slice text = *rest;
     struct mr_row row;
-    uint64_t taken = 0, end = offset + text.n;
+    uint64_t taken = 0, folded = 0, end = offset + text.n;
     bool is_sifted = false;
     for (; mr__scan_row(p->dialect, text, &row) && has_ordinary_shape(p, aim, &row, text); taken++) {
         rows->place.offset = end - text.n;
         enum mr_verdict verdict = p->looks_first ? look_first(p, aim, &row, text) : MR_ROW_KEPT;
         if (verdict == MR_ROW_BAD) break;
         if (verdict == MR_ROW_KEPT) {
-            if (aim == MR_AIM_TOTALS && !add_to_totals(p, &row, text, &terms)) break;
+            if (aim == MR_AIM_TOTALS && !add_to_totals(p, &row, text, folder, &folded)) break;
             if (aim == MR_AIM_SORT && !(p->keys_n ? add_to_group : add_to_sort)(p, &row, text)) break;
             if (rows->conditions_n) mr__rows_count_tested(rows, line_of(&row, text), p->selection);
             is_sifted = aim == MR_AIM_OTHER;
@@ -398,6 +398,7 @@ INLINE bool take_rows(struct mr_pass *p, enum mr_aim aim, struct slice *rest, ui
         text = slice_after(text, row.length);
     }
     rows->account->read += taken;
+    mr__collect_count(p->out, folded);
     *rest = text;
     return is_sifted;
 }

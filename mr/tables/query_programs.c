@@ -8,7 +8,7 @@
 
 static bool is_named(const char *program, const char *name) { return program && strcmp(program, name) == 0; }
 
-static bool names_summary(const char *program)
+bool mr__names_summary(const char *program)
 {
     return is_named(program, "summary") || is_named(program, MR_SUMMARY_PROGRAM);
 }
@@ -17,7 +17,7 @@ static bool asks_for_summary(const struct mr_options *o, const struct mr_setting
 {
     if (q->by || q->compute || is_named(o->map, MR_SUMMARY_PROGRAM) || is_named(o->reduce, MR_SUMMARY_PROGRAM))
         return true;
-    if (s->command || !names_summary(o->map)) return false;
+    if (s->command || !mr__names_summary(o->map)) return false;
     char *own = mr__program_find(o->map, s->files, s->files_n);
     bool is_built_in = !own;
     free(own);
@@ -29,9 +29,9 @@ static bool combines(const struct mr_options *o) { return o->combine && !is_name
 static const char *check_summary(const struct mr_options *o, const struct mr_settings *s,
                                  const struct mr_query_settings *q)
 {
-    if (!names_summary(o->map))
+    if (!mr__names_summary(o->map))
         return "--by and --compute apply only to --app summary, and --by also to a reducer of your own without --map";
-    if (!names_summary(o->reduce) || combines(o))
+    if (!mr__names_summary(o->reduce) || combines(o))
         return "a summary takes no other reducer or combiner; write --app summary, and process its result after --then";
     if (o->output_format != MR_OUT_LINES) return "a summary writes a table; use --output-format lines or csv";
     if (s->columns || o->key_fields > 1)
@@ -43,7 +43,7 @@ static const char *check_summary(const struct mr_options *o, const struct mr_set
 
 static bool asks_for_groups(const struct mr_options *o, const struct mr_query_settings *q)
 {
-    return q->by && !q->compute && o->reduce && !mr__program_is_built_in(o->reduce) && !names_summary(o->reduce) &&
+    return q->by && !q->compute && o->reduce && !mr__program_is_built_in(o->reduce) && !mr__names_summary(o->reduce) &&
            (is_named(o->map, "identity") || is_named(o->map, "sort"));
 }
 

@@ -1,6 +1,6 @@
-/* reducers.c - the reducers count, min, max and mean, and their combiners.
+/* reducers.c - the reducers count, min, max and mean, and the combiners min and max for other reducers.
  *
- * A map task turns each value for count into 1, and sums these like any other numbers. The combiner of mean emits
+ * A map task turns each value for count into 1, and sums these like any other numbers. For mean it emits
  * SUM/COUNT. No mapper can emit that form, because the map task refuses values that are not numbers. An empty value
  * is left out of a minimum, maximum or mean, but its key stays. */
 #include "mr/apps/apps.h"
@@ -122,31 +122,6 @@ static int64_t take_count(struct mr_ctx *c, struct slice *value)
     return count;
 }
 
-/* A value that does not fit into a fixed sum is passed on. */
-static int mean_combine(struct mr_ctx *c, struct mr_bytes key, struct mr_values *values)
-{
-    struct fixed_sum sum = {0};
-    struct buf text = {0};
-    char space[MR_FIXED_TEXT_MAX];
-    int64_t total = 0;
-    for (struct mr_bytes value; values->next(values, &value);) {
-        struct slice term = text_of(value);
-        int64_t count = take_count(c, &term);
-        if (count == 0 || mr__fixed_add(&sum, term))
-            total += count;
-        else
-            c->emit(c, key, value);
-    }
-    if (total) {
-        put_bytes(&text, mr__fixed_print(&sum, space));
-        put_u8(&text, '/');
-        put_bytes(&text, mr__decimal(space, total));
-    }
-    emit_result(c, key, buf_slice(&text));
-    buf_free(&text);
-    return 0;
-}
-
 static int mean_reduce(struct mr_ctx *c, struct mr_bytes key, struct mr_values *values)
 {
     struct decimal_sum sum;
@@ -177,4 +152,4 @@ static int mean_reduce(struct mr_ctx *c, struct mr_bytes key, struct mr_values *
 const struct mr_app mr__app_count = {.abi = MR_ABI, .fold = MR_FOLD_SUM, .reduce = count_reduce};
 const struct mr_app mr__app_min = {.abi = MR_ABI, .combine = min_combine, .reduce = min_reduce};
 const struct mr_app mr__app_max = {.abi = MR_ABI, .combine = max_combine, .reduce = max_reduce};
-const struct mr_app mr__app_mean = {.abi = MR_ABI, .combine = mean_combine, .reduce = mean_reduce};
+const struct mr_app mr__app_mean = {.abi = MR_ABI, .fold = MR_FOLD_SUM, .reduce = mean_reduce};

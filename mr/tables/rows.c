@@ -753,6 +753,7 @@ static bool is_tested_earlier(const struct mr_rows *r, size_t index, bool as_num
 
 static bool mapper_empties(const struct mr_rows *r, const struct selection *selection, uint32_t column)
 {
+    if (r->task->format->table.join.kind) return true;
     if (!selection || !selection->count)
         return !mr__summarizes(r->task->format) && (!reads_json(r) || r->task->format->order.keys_n);
     for (size_t i = 0; i < selection->count; i++)

@@ -23,7 +23,7 @@ static void put_name(const struct names *names, size_t index, char joint, struct
     size_t column = figure ? q->keys_n + figure->value : index;
     struct slice name = text_trim(mr__drop_padded_quotes(
         names->dialect, mr__fields_at(names->dialect, names->record, (uint32_t)column + 1, &space)));
-    const char *prefix = figure ? mr__function_name(figure->function) : NULL;
+    const char *prefix = figure ? mr__figure_name(q, figure) : NULL;
     if (!figure && q->has_periods)
         prefix = mr__period_name(names->selection ? names->selection->periods[index].period : mr__period_take(&name));
     if (prefix) put_bytes(out, slice_str(prefix));

@@ -18,14 +18,6 @@ struct mr_long_totals {
     bool has_dates, has_numbers;
 };
 
-static int64_t power_of_ten(unsigned exponent)
-{
-    int64_t power = 1;
-    check(exponent <= MR_TERM_DIGITS);
-    while (exponent--) power *= 10;
-    return power;
-}
-
 static struct slice print_scaled(__int128 units, unsigned scale, char space[MR_FIXED_TEXT_MAX])
 {
     return mr__fixed_print(&(struct fixed_sum){.units = units, .scale = scale}, space);
@@ -118,7 +110,7 @@ void mr__totals_free(struct mr_totals *t)
 
 static inline bool rescale(__int128 *units, unsigned from, unsigned to)
 {
-    return from == to || !__builtin_mul_overflow(*units, power_of_ten(to - from), units);
+    return from == to || !__builtin_mul_overflow(*units, mr__power_of_ten(to - from), units);
 }
 
 static inline void add_to_sum(struct mr_totals *t, __int128 units, uint8_t scale)
@@ -139,8 +131,8 @@ static inline void add_to_sum(struct mr_totals *t, __int128 units, uint8_t scale
 static inline bool term_beats(struct mr_term a, struct mr_term b, bool smallest)
 {
     __int128 x = a.units, y = b.units;
-    if (a.scale < b.scale) x *= power_of_ten(b.scale - a.scale);
-    if (b.scale < a.scale) y *= power_of_ten(a.scale - b.scale);
+    if (a.scale < b.scale) x *= mr__power_of_ten(b.scale - a.scale);
+    if (b.scale < a.scale) y *= mr__power_of_ten(a.scale - b.scale);
     return x == y ? a.scale > b.scale : (x < y) == smallest;
 }
 
@@ -284,7 +276,7 @@ static bool print_long(struct mr_totals *t, enum mr_function function, struct bu
 /* The same as mr__sum_divide(), for a sum of up to 64 bits. */
 static struct fixed_sum mean_of(const struct mr_totals *t)
 {
-    uint64_t size = (uint64_t)(t->sum < 0 ? -t->sum : t->sum), unit = (uint64_t)power_of_ten(MR_QUOTIENT_PLACES);
+    uint64_t size = (uint64_t)(t->sum < 0 ? -t->sum : t->sum), unit = (uint64_t)mr__power_of_ten(MR_QUOTIENT_PLACES);
     uint64_t fraction = (uint64_t)(((unsigned __int128)(size % t->count) * unit + t->count / 2) / t->count);
     uint32_t added = MR_QUOTIENT_PLACES;
     for (; added && fraction % 10 == 0; added--) {

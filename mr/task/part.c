@@ -180,7 +180,7 @@ int mr__part_close(struct part *p, int rc, struct counters *counters)
 {
     if (rc == 0 && p->open_row.n) refuse_quotes(p);
     if (rc == 0) flush(p, true);
-    if (rc == 0 && !p->to_stdout && !p->is_scratch) keep_error(p, file_sync(p->fd));
+    if (rc == 0 && !p->to_stdout) keep_error(p, file_sync(p->fd));
     if (!p->to_stdout && close(p->fd) < 0) keep_error(p, -errno);
     mr__compressor_free(p->compressor);
     buf_free(&p->pending);

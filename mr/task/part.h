@@ -13,7 +13,6 @@ struct part {
     struct compressor *compressor;
     int fd;
     bool to_stdout;
-    bool is_scratch; /* The caller may set it; the file is then not synced. */
     struct buf pending;
     struct row_writer rows; /* for CSV output */
     struct buf open_row;    /* the lines of a row whose quotes are not closed yet */

@@ -94,7 +94,6 @@ struct task_place {
     struct split_file *input;          /* kept from map task to map task; may be NULL */
     bool *opens_input;                 /* the same (input_name.h) */
     const char *output;                /* of a reduce task: NULL is a file in job->attempts, "-" is stdout */
-    struct sink *rows;                 /* takes a map-only task's output in place of a run file; may be NULL */
     void (*touch)(void *arg, uint64_t bytes);
     void (*weigh)(void *arg, uint64_t bytes);  /* so much a reduce task has to read; may be NULL */
     /* While a command is waited for; who sets it wants those that hang to be killed, too. NULL: somebody else does. */

@@ -9,6 +9,7 @@
 #include "mr/job/state/jobfile.h"
 #include "mr/job/msg.h"
 #include "mr/loop.h"
+#include "mr/job/state/owner.h"
 #include "mr/util.h"
 #include "util/suspend.h"
 
@@ -278,6 +279,7 @@ struct addresses mr__worker_addresses(const struct worker *w, const struct job_l
 bool mr__worker_job_ended(const struct worker *w, int rc, const struct job_look *l)
 {
     if (rc == -ENOENT) return !w->known || mr__jobdir_at(w->place, &w->site);
+    if (rc == 0 && l->state == JOB_UNBORN) return mr__owner_dead(l->owner); /* Nobody can take it over. */
     return rc == 0 && (l->state == JOB_DONE || l->state == JOB_CANCELLED);
 }
 

@@ -4,7 +4,10 @@
  * With the suffix ":freeze" it stops itself with SIGSTOP, and with ":hang" the thread waits until FILE is removed.
  *
  * The scribe takes one step for all results that have arrived, so a short job may end after two. The suffix ":hold"
- * makes any K certain: each worker waits before its second task until FILE exists, while the scribe writes beats. */
+ * makes any K certain: each worker waits before its second task until FILE exists, while the scribe writes beats.
+ *
+ * A job is brief only for the milliseconds in QFS_MR_BRIEF, because most tests stop it where it writes its directory.
+ */
 #include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
@@ -14,6 +17,12 @@
 #include "mr/job/state/owner.h"
 
 #define STEPS_PER_TASK 3
+
+uint64_t mr__brief_ns(void)
+{
+    const char *text = getenv("QFS_MR_BRIEF");
+    return text ? strtoull(text, NULL, 10) * NS_PER_MS : 0;
+}
 
 static bool remove_suffix(char *path, const char *suffix)
 {

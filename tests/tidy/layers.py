@@ -42,6 +42,7 @@ MODULES = "util daemon admin/standby admin/client admin/monitor admin/setup admi
 
 # Public headers other than FOLDER/FOLDER.h. mr/mr.h is installed for applications, so it cannot use our own types.
 PUBLIC = ("admin/backup/undelete/choice.h admin/backup/undelete/mounted.h admin/change/run.h base/address.h "
+          "io/spares.h "
           "admin/standby/transfer/standby.h "
           "base/authority.h base/backoff.h base/base64.h base/calendar.h base/contention.h base/disk_advice.h "
           "base/affix.h base/codec.h base/format.h base/hex.h base/json_reader.h base/locality.h base/utf8.h "
@@ -93,7 +94,7 @@ SUBFOLDERS = {
     "mr/sched": ".",
     "mr/apps": ". job/warning.h job/programs/context.h tables/grouping.h tables/key_text.h tables/rows.h",
     "mr/input": ". job/format.h job/warning.h",
-    "mr/shuffle": ". job tables/query.h",
+    "mr/shuffle": ". job apps/words.h tables/query.h tables/totals.h tables/varint.h",
     "mr/job": ". apps/apps.h input sched shuffle worker/workdir.h each/each.h each/origin.h each/results.h "
               "tables/account.h tables/cells.h tables/date.h tables/forms.h tables/join.h tables/key_text.h "
               "tables/layout.h "

@@ -86,8 +86,9 @@ bool mr__input_has_changed(const struct input_file *file, int64_t began_ns)
 int64_t mr__job_began(const char *job_dir)
 {
     struct stat st;
-    char *description = str_printf("%s/job", job_dir);
-    int64_t began_ns = stat(description, &st) == 0 ? mr__mtime(&st) : INT64_MAX;
+    char *maker = str_printf("%s/maker", job_dir), *description = str_printf("%s/job", job_dir);
+    int64_t began_ns = lstat(maker, &st) == 0 || stat(description, &st) == 0 ? mr__mtime(&st) : INT64_MAX;
     free(description);
+    free(maker);
     return began_ns;
 }

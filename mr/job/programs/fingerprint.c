@@ -1,5 +1,5 @@
 /* fingerprint.c - see fingerprint.h. The file holds two u64 hashes: of the mapper with the combiner, and of the
- * reducer. One byte follows them: the version of the rules for tables. Paths are not hashed, because they depend
+ * reducer. One byte follows them: the version of the rules for tasks. Paths are not hashed, because they depend
  * on the mount point. */
 #include "mr/job/programs/fingerprint.h"
 
@@ -17,7 +17,7 @@
 #define HASHED_BYTES ((size_t)16 * MIB) /* A larger file is identified by its size and modification time. */
 #define HASHES_BYTES (2 * sizeof(uint64_t))
 #define RECORD_BYTES (HASHES_BYTES + 1)
-#define RULES        3 /* Release 0.12.0 wrote 2. */
+#define RULES        4 /* Release 0.13.0 wrote 3. */
 
 struct fingerprint {
     uint64_t hash;

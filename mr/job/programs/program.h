@@ -56,7 +56,6 @@ struct program_context {
     bool *opens_input;                 /* to be set if a command tries to open `path`; NULL: it can */
     uint64_t off, len;
     uint32_t file;                     /* map: the position of that file in the task */
-    struct mr_groups *groups;          /* map: where rows are folded (tables/groups.h); may be NULL */
     uint32_t name_depth;               /* as in struct input_file */
     uint32_t maps, reduces;            /* tasks of the job */
     uint32_t epoch;                    /* of the coordinator that assigned the attempt */

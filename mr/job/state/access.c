@@ -248,6 +248,8 @@ static void give_directories(int at, const char *name, uid_t owner)
     if (listing.fd >= 0) (void)!fchown(listing.fd, owner, (gid_t)-1);
 }
 
+bool mr__access_is_guest(const char *path) { return is_guest(path, &(struct stat){0}); }
+
 void mr__access_hand_over_job(const struct jobdir *job)
 {
     struct stat parent, output, ours, found;

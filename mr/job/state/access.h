@@ -37,6 +37,8 @@ int mr__access_update_directory(const struct mr_result *result, const char *targ
 /* If root has finished a job for a user who owns both the output and its parent, gives that user the job's directories,
  * so that the user's next job can remove them. */
 void mr__access_hand_over_job(const struct jobdir *job);
+/* Returns true if that applies to a job in this place, because root runs it in the directory of another user. */
+bool mr__access_is_guest(const char *path);
 
 /* A worker may run as another user or group than its job. Gives a file the owner and group of `job` where it has those
  * of `worker`. Returns false if that is not permitted. */

@@ -13,8 +13,6 @@ bool mr__chain_read(const char *path, struct chainfile *out);
 char *mr__chain_output(const char *path, size_t index);
 /* Returns how many of the chain's jobs have published their output. */
 uint32_t mr__chain_done(const char *path, uint32_t jobs);
-/* Returns the index of the job that runs after `done` of them: the next, or the one inside which that runs. */
-uint32_t mr__chain_current(const char *path, uint32_t done, uint32_t jobs);
 /* Returns the directory of the unfinished job that makes `output`, or NULL. */
 char *mr__chain_live_job(const char *output);
 /* Returns the directory of the chain's current job. It is NULL if there is none or `path` is not a chain's. */

@@ -37,15 +37,6 @@ char *mr__chain_live_job(const char *output)
     return path;
 }
 
-uint32_t mr__chain_current(const char *path, uint32_t done, uint32_t jobs)
-{
-    char *output = mr__chain_output(path, done + 1), *later = done + 1 < jobs ? mr__chain_live_job(output) : NULL;
-    uint32_t current = done + (later != NULL);
-    free(later);
-    free(output);
-    return current;
-}
-
 bool mr__chain_read(const char *path, struct chainfile *out)
 {
     char *name = str_printf("%s/job", path);
@@ -72,7 +63,7 @@ char *mr__chain_job(const char *path)
     struct chainfile f = {0};
     char *job = NULL;
     if (mr__chain_read(path, &f)) {
-        char *output = mr__chain_output(path, mr__chain_current(path, mr__chain_done(path, f.n), f.n));
+        char *output = mr__chain_output(path, mr__chain_done(path, f.n));
         job = mr__chain_live_job(output);
         free(output);
     }

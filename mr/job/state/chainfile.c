@@ -6,8 +6,8 @@
 #include "mr/util.h"
 
 /* as in jobfile.c */
-#define VERSION         5u
-#define VERSION_RESUMED 4u
+#define VERSION         6u
+#define VERSION_RESUMED 5u
 #define VERSION_READ    2u
 
 static const char magic[8] = {'Q', 'F', 'S', 'M', 'R', 'C', 'H', 'N'};
@@ -57,7 +57,7 @@ int mr__chainfile_decode(struct slice in, struct chainfile *out)
     for (; !r.bad && out->n < n; out->n++) code_stage(codec_reading(&r), out->n == 0, &out->v[out->n]);
     if (reader_done(&r)) return 0;
     mr__chainfile_free(out);
-    return QE_CORRUPT;
+    return version < VERSION ? QE_VERSION : QE_CORRUPT;
 }
 
 static void stage_free(struct stage *s)

@@ -289,12 +289,3 @@ int mr__handoff_read_account(const char *output, uint32_t job, struct counters *
     free(skipped);
     return rc;
 }
-
-void mr__handoff_take_account(const struct counters *all, uint32_t job, struct counters *out)
-{
-    struct buf text = {0};
-    mr__counters_json(&text, all);
-    (void)!parse_counters(buf_slice(&text), job, out);
-    put_bytes(&out->skipped, buf_slice(&all->skipped));
-    buf_free(&text);
-}

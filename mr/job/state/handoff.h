@@ -32,8 +32,6 @@ int mr__handoff_task(const char *input, struct job *j, struct buf *why);
  * job with this number, from 1. Returns 0, or a negative
  * error and `why`. */
 int mr__handoff_read_account(const char *output, uint32_t job, struct counters *out, struct buf *why);
-/* The same for a job that has no output, from the counters that it would have published. */
-void mr__handoff_take_account(const struct counters *all, uint32_t job, struct counters *out);
 
 /* Returns true if the job may print the rows of CSV that it reads, without knowing their cells. */
 bool mr__handoff_may_pass_csv(const struct job *j);

@@ -9,8 +9,8 @@
 #include "mr/util.h"
 
 /* These versions have one layout. Each keeps the release before it from running the job by other rules. */
-#define VERSION         5u
-#define VERSION_RESUMED 4u /* the oldest that runs: 0.12.0 */
+#define VERSION         6u
+#define VERSION_RESUMED 5u /* the oldest that runs: 0.13.0 */
 #define VERSION_READ    3u /* The outputs of older jobs are still recognized by their descriptions. */
 
 static const char magic[8] = {'Q', 'F', 'S', 'M', 'R', 'J', 'O', 'B'};
@@ -45,7 +45,7 @@ static void code_plan(struct codec c, struct plan *p)
 
 static bool has_extents(const struct job *j)
 {
-    const struct mr_planning *p = &mr__job_reader(j)->planning;
+    const struct mr_planning *p = &j->planning;
     return p->fits_splits || p->growing;
 }
 
@@ -102,10 +102,10 @@ static void code_jobfile(struct codec c, struct jobfile *f)
     if (has_extents(&f->job)) code_extents(c, p);
     codec_expect(c, !f->job.format.each || p->splits_n == p->files_n);
     for (size_t i = 0; f->job.format.each && i < p->files_n; i++) code_u32(c, p->files[i].name_depth);
-    if (codec_has(c, f->job.format.each || mr__job_reader(&f->job)->planning.selects || p->unreadable_n))
+    if (codec_has(c, f->job.format.each || f->job.planning.selects || p->unreadable_n))
         code_survey(c, p);
     if (f->job.update.recipe && codec_has(c, p->update.origins.n || !p->files_n)) code_update(c, p);
-    codec_expect(c, f->attempts > 0 && mr__job_reader(&f->job)->format.table.join.other.files <= p->files_n);
+    codec_expect(c, f->attempts > 0 && f->job.format.table.join.other.files <= p->files_n);
 }
 
 void mr__jobfile_encode(struct buf *b, const struct jobfile *f)
@@ -132,7 +132,7 @@ int mr__jobfile_decode(struct slice in, struct jobfile *out)
     code_jobfile(codec_reading(&r), out);
     if (reader_done(&r)) return 0;
     mr__jobfile_free(out);
-    return QE_CORRUPT;
+    return version < VERSION ? QE_VERSION : QE_CORRUPT; /* It has its checksum, but a setting that no longer exists. */
 }
 
 bool mr__jobfile_read(const char *directory, struct jobfile *out)

@@ -65,3 +65,5 @@ bool mr__owner_alive(const char *text)
 }
 
 __attribute__((weak)) void mr__step_point(const char *who) {}
+
+__attribute__((weak)) uint64_t mr__brief_ns(void) { return NS_PER_S; }

@@ -14,5 +14,7 @@ bool mr__owner_alive(const char *text);
 /* The coordinator and workers call this before each step that others can see the effect of. It does nothing in the
  * product. Tests replace it with the failpoint in tests/failpoint/step_point.c. */
 void mr__step_point(const char *who);
+/* Returns how long a job may be brief (jobdir.h). That file replaces it too. */
+uint64_t mr__brief_ns(void);
 
 #endif

@@ -148,8 +148,8 @@ FOLLOWED = []
 # A new piece of advice in these files fails the test until it is followed here.
 SOURCES = ("mr/*.c", "mr/apps/*.c", "mr/input/*.c", "mr/job/*.c", "mr/shuffle/*.c", "mr/tables/*.c", "mr/task/map.c",
            "mr/task/part.c", "mr/job/plan/split.c", "mr/job/state/handoff.c", "cli/mr/mr.c", "cli/mr/mr_options.c")
-# old_jobs.py, previous_jobs.py, mr_workers.py and mr_complete.py follow these.
-UNREACHED = ("the previous release has finished", "a release before 0.12.0",
+# old_jobs.py, mr_figures.py, mr_workers.py and mr_complete.py follow these.
+UNREACHED = ("started by another release", "a summary keeps the table of --with in memory",
              "ports needs a free port", "is a volume or a mount point")
 
 
@@ -245,7 +245,7 @@ class Advice(JobCase):
             subprocess.run(["prlimit", "--fsize=65536", "--core=0", QFS, "mr", *job, *where], capture_output=True)
             path, = (path for path in Path().rglob("*") if path.is_file() and path.read_bytes().startswith(b"QFSMRRUN")
                      and b"Oslo" in path.read_bytes())
-            pair = b"Oslo" + bytes([100])
+            pair = b"Oslo" + bytes([1])  # The count has one byte.
             self.assertIn(pair, path.read_bytes())
             path.write_bytes(path.read_bytes().replace(
                 pair, (int.from_bytes(pair, "little") ^ damage).to_bytes(len(pair), "little")))

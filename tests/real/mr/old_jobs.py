@@ -1,9 +1,9 @@
-"""The jobs of releases before 0.12.0 do not resume, but their finished files and manifests stay usable."""
+"""The jobs of releases before 0.13.0 do not resume, but their finished files and manifests stay usable."""
 import glob
 import os
 import unittest
 
-from mr_case import JobCase, tool, write
+from mr_case import JobCase, parts, tool, write
 
 CONVERT = "--", "sh", "convert", "{}", "{out}"
 
@@ -26,19 +26,19 @@ class OldJobs(JobCase):
             for job in "job", "chain":
                 [directory] = glob.glob(f".{job}.mr-*")
                 before = listing(directory)
-                self.assertRegex(self.mr("run", "--resume", job, "--local", status=1), "before 0.12.0.*mr cancel")
+                self.assertRegex(self.mr("run", "--resume", job, "--local", status=1), "another release.*mr cancel")
                 self.assertEqual(listing(directory), before)
 
     def test_cancel_removes_an_old_job(self):
         """The job is made here, because an archive does not keep the inode number that its journal has."""
         write("in", "a\n")
-        for version in 2, 3:
+        for version in 2, 3, 4:
             self.job("--map=false", "--reducers=0", status=1)
             [directory] = glob.glob(".out.mr-*")
             with open(f"{directory}/job", "r+b") as description:
                 description.seek(len("QFSMRJOB"))
                 description.write(bytes([version]))
-            self.assertIn("before 0.12.0", self.mr("run", "--resume=out", status=1))
+            self.assertIn("another release", self.mr("run", "--resume=out", status=1))
             self.mr("cancel", "out")
             self.assertEqual(os.listdir(), ["in"])
 
@@ -47,10 +47,18 @@ class OldJobs(JobCase):
         [directory] = glob.glob(".each.mr-*")
         before = listing(f"{directory}/attempts")
         self.assertEqual(len(before), 2)
-        self.assertIn("before 0.12.0", self.mr("each", "--resume=each", "--local", status=1))
+        self.assertIn("another release", self.mr("each", "--resume=each", "--local", status=1))
         self.mr("each", "--input=photos", "--output=each", "--local", *CONVERT)
         self.assertEqual(tool("cat", "each/a", "each/album/b", "each/c"), b"A\nALBUM/B\nC\n")
         self.assertEqual(listing(f"{directory}/attempts"), before)
+
+    def test_the_jobs_of_release_0_13_0_resume_or_are_refused(self):
+        """The second job of `fused` ran its first one inside its map tasks."""
+        unpack("0.13.0")
+        self.assertIn("its tasks run again", self.mr("run", "--resume=sums", "--local"))
+        self.assertEqual(parts("sums"), b"a\t3\nb\t2\n")
+        [later] = glob.glob(".fused.mr-*/.stage-2.mr-*")
+        self.assertIn("another release", self.mr("run", f"--resume={later}", "--local", status=1))
 
     def test_the_manifest_of_each_release(self):
         for release in "0.7.0", "0.8.0", "0.9.0", "0.10.0", "0.11.0":

@@ -236,8 +236,10 @@ static void errors(void **state)
 
     c = mr__collect_new(&o);
     for (int i = 0; i < 3; i++) mr__collect_number(c, slice_str("word"), INT64_MAX);
-    assert_int_equal(mr__collect_finish(c, in_dir("run"), NULL, NULL), -EOVERFLOW);
-    assert_int_equal(mr__collect_error(c, &what), -EOVERFLOW);
+    uint64_t pairs;
+    assert_int_equal(mr__collect_finish(c, in_dir("run"), NULL, &pairs), 0);
+    assert_int_equal(pairs, 3); /* Only the reducer knows whether the whole sum fits. */
+    unlink(in_dir("run"));
     mr__collect_free(c);
 
     o.fold = MR_FOLD_NONE;

@@ -94,7 +94,7 @@ static void reaching_a_share_is_progress(void **state)
     file.stream_bytes = text.n;
     assert_int_equal(mr__split_open(&file, file.size - 1, 1, &mr__format_default, &r, &why), 0);
     assert_int_equal(mr__split_reach(r, count_touch, &touches, &why), 0);
-    assert_int_equal(touches, 4);
+    assert_int_equal(touches, 16);
     mr__split_close(r);
     buf_free(&text);
 }

@@ -148,9 +148,9 @@ static void description(void **state)
     mr__jobfile_free(&g);
     for (size_t cut = 0; cut < b.n; cut++) assert_true(mr__jobfile_decode(slice_of(b.p, cut), &g) < 0);
     for (size_t at = 0; at < b.n; at++) {
-        b.p[at] ^= 2; /* The version then is none that is read. */
+        b.p[at] ^= 8; /* The version then is none that is read. */
         assert_true(mr__jobfile_decode(buf_slice(&b), &g) < 0);
-        b.p[at] ^= 2;
+        b.p[at] ^= 8;
     }
     b.p[8] = 99;
     assert_int_equal(mr__jobfile_decode(buf_slice(&b), &g), QE_VERSION);
@@ -187,9 +187,9 @@ static void chain_description(void **state)
     mr__chainfile_free(&g);
     for (size_t cut = 0; cut < b.n; cut++) assert_true(mr__chainfile_decode(slice_of(b.p, cut), &g) < 0);
     for (size_t at = 0; at < b.n; at++) {
-        b.p[at] ^= 2; /* The version then is none that is read. */
+        b.p[at] ^= 8; /* The version then is none that is read. */
         assert_true(mr__chainfile_decode(buf_slice(&b), &g) < 0);
-        b.p[at] ^= 2;
+        b.p[at] ^= 8;
     }
     b.p[8] = 99;
     assert_int_equal(mr__chainfile_decode(buf_slice(&b), &g), QE_VERSION);

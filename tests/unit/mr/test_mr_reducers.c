@@ -106,18 +106,6 @@ static void damaged_files_are_made_again(void **state)
     assert_file_is("out/f0", "whole\n");
 }
 
-/* The last byte of `programs` is 2 if release 0.12.0 has run the epoch. */
-static void tables_of_the_previous_release_are_read_again(void **state)
-{
-    assert_int_equal(run("2024-05-31\n", "cat; echo $MR_TASK >>runs" LAST_MAY_FAIL, "day:1", "1", 2), MR_EXIT_FAILED);
-    FILE *file = open_match(".out.mr-*/epoch-0/programs");
-    assert_int_equal(fseek(file, -1, SEEK_END), 0);
-    fputc(2, file);
-    fclose(file);
-    assert_int_equal(resume(), MR_EXIT_OK);
-    assert_file_is("runs", "0\n1\n0\n1\n");
-}
-
 #define TEST(name) cmocka_unit_test_setup_teardown(name, test_begin, test_end)
 
 int main(void)
@@ -128,7 +116,6 @@ int main(void)
         TEST(a_zone_with_several_meanings_is_refused),
         TEST(a_key_without_a_certain_order_is_refused),
         TEST(damaged_files_are_made_again),
-        TEST(tables_of_the_previous_release_are_read_again),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

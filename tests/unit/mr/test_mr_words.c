@@ -50,6 +50,36 @@ static void texts(void **state)
     check_words("\xc2\xaa\xc3\x97\xc3\xb7", "\xc2\xaa|"); /* ordinal indicator; times, divided by */
 }
 
+static void check_composed(const int32_t *characters, size_t count)
+{
+    uint8_t text[16], *want = NULL;
+    utf8proc_ssize_t n = 0;
+    for (size_t i = 0; i < count; i++) n += utf8proc_encode_char(characters[i], text + n);
+    struct mr_bytes got = {(const char *)text, (size_t)n};
+    void *composed = unicode_compose(&got);
+    assert_int_equal(utf8proc_map(text, n, &want, UTF8PROC_STABLE | UTF8PROC_COMPOSE), got.n);
+    assert_memory_equal(got.p, want, got.n);
+    free(composed);
+    free(want);
+}
+
+/* Each character, its decomposition, and each mark before others of a lower and a higher class. */
+static void only_stable_text_is_left_alone(void **state)
+{
+    for (int32_t ch = 0x80, parts[4]; ch < 0x30000; ch++) {
+        if (!utf8proc_codepoint_valid(ch)) continue;
+        check_composed(&ch, 1);
+        utf8proc_ssize_t n = utf8proc_decompose_char(ch, parts, 4, UTF8PROC_DECOMPOSE, NULL);
+        if (n > 1) check_composed(parts, (size_t)n);
+        if (!unicode_is_mark(utf8proc_get_property(ch))) continue;
+        check_composed((int32_t[]){0x1ebf, ch, 0x94d}, 3);
+        check_composed((int32_t[]){0x915, ch, 0x951}, 3);
+    }
+    static const char *const stable[] = {"йогурт", "한국어", "がぎぐ", "Tiếng", "हिन्दी", "ภาษาไทยที่", "ελληνικά"};
+    for (size_t i = 0; i < sizeof stable / sizeof *stable; i++)
+        assert_false(unicode_needs_composing((struct mr_bytes){stable[i], strlen(stable[i])}));
+}
+
 static void any_bytes(void **state)
 {
     struct prng r;
@@ -139,7 +169,8 @@ static void texts_for_others(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(texts), cmocka_unit_test(any_bytes), cmocka_unit_test(both_ways),
+    const struct CMUnitTest tests[] = {cmocka_unit_test(texts), cmocka_unit_test(only_stable_text_is_left_alone),
+                                       cmocka_unit_test(any_bytes), cmocka_unit_test(both_ways),
                                        cmocka_unit_test(numbers), cmocka_unit_test(texts_for_others)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
