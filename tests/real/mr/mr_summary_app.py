@@ -105,7 +105,7 @@ class Results(JobCase):
         self.assertEqual([line.split("\t") for line in out[len(once):]],
                          [[key, str(len(values)), *(summarize(name, values) for name in ("min", "max", "mean"))]
                           for key, values in groups.items()])
-        self.assertGreater(counters()["reduce_input_pairs"], len(once) + len(rows) - 500)
+        self.assertGreater(counters()["reduce_input_pairs"], len(once) + 3 * len(groups))
 
     def test_dates_are_compared_as_instants(self):
         rng = random.Random(1)

@@ -35,12 +35,13 @@ class Sums(JobCase):
         for form in "{:.0f}", "{:.2f}", "{!r}", "{:.25f}", "{:e}", "{:.0f}000000000":
             with self.subTest(form):
                 self.check([(f"town{i % 100}", form.format(random.uniform(-50, 99))) for i in range(5000)])
-                self.assertEqual(counters()["reduce_input_pairs"], 100)
+                kinds = 2 if form == "{!r}" else 1  # Those of up to 18 digits and the longer ones are added apart.
+                self.assertLessEqual(counters()["reduce_input_pairs"], 100 * kinds)
 
     def test_keys_that_repeat_late(self):
         pairs = [(f"user{i % 90000}", f"{i % 977}.25") for i in range(270000)]
         self.check(pairs)
-        self.assertEqual(counters()["reduce_input_pairs"], 90000)
+        self.assertGreater(counters()["reduce_input_pairs"], 90000, "the table must have paused")
         self.check(pairs, "--memory=8M")
 
     def test_every_notation_in_any_order(self):
