@@ -1,7 +1,7 @@
 """Measures what jobs send over the network when five hosts keep two copies of their input.
 
 Each host runs one worker, and its mount is empty at the start of each job. With --baseline, that build's program runs
-the same jobs in the same cluster, and the outputs must agree. The row "chain" joins a CSV file with a small one and
+the same jobs in the same cluster, and the outputs must agree. The row "join" joins a CSV file with a small one and
 sums the result. The row "client" starts a summary of that file on a sixth machine, which only mounts."""
 import argparse
 import contextlib
@@ -18,7 +18,7 @@ from typing import NamedTuple
 from .copies import Placed
 from .hosts import MIB, Trial, await_survey, make_text
 from .network import Network
-from .queries import JOIN_AND_SUM, write_tables
+from .queries import write_tables
 from .report import markdown, number
 from .system import Failure, Settings, run
 
@@ -34,7 +34,8 @@ ROWS = {"grep": "--app=grep --set=pattern=xyz", "grep-frequent": "--app=grep --s
         "wc": "--app=wc", "wc-100mbit": "--app=wc"}
 CLIENT = HOSTS + 1
 # The options of each job on a table, and the host that starts it.
-TABLE_ROWS = {"chain": (JOIN_AND_SUM, 1), "client": ("--app=summary --by=shop --compute=sum:amount", CLIENT)}
+TABLE_ROWS = {"join": ("--with=shops.csv --on=shop --by=town --compute=sum:amount", 1),
+              "client": ("--app=summary --by=shop --compute=sum:amount", CLIENT)}
 
 # It stands in for ssh. Each host has its own network, mount and directory for intermediate data.
 SSH = """#!/bin/sh

@@ -1,4 +1,4 @@
-"""A filter, two rankings and a join with a sum on 100 MB of CSV, beside DuckDB if that is in PATH.
+"""A filter and two rankings on 100 MB of CSV, beside DuckDB if that is in PATH.
 
 Each system has two workers or threads, reads from the cache of one write-back mount, and must write and sync the same
 rows. Processor times leave out the servers. With --baseline, that build's program runs the jobs too."""
@@ -18,14 +18,12 @@ SALES = 2_300_000
 CUSTOMERS = 830_000     # About 777,000 of them buy something.
 SHOPS = 400
 TOWNS = 50
-JOIN_AND_SUM = "--app=join --with=shops.csv --on=shop --then --app=summary --header --by=town --compute=sum:amount"
 # The options of each job, and DuckDB's equivalent.
 QUERIES = {
     "filter": ("--map=identity --reducers=0 --where=amount>=990", "from sales where amount >= 990"),
     "top-rows": ("--app=sort --sort-key=amount:nr --limit=10", "from sales order by amount desc, id limit 10"),
     "top-groups": ("--app=summary --by=customer --compute=sum:amount --sort-key=sum_amount:nr --limit=10",
-                   "select customer, sum(amount) from sales group by 1 order by 2 desc limit 10"),
-    "join-sum": (JOIN_AND_SUM, "select town, sum(amount) from sales join shops using (shop) group by 1")}
+                   "select customer, sum(amount) from sales group by 1 order by 2 desc limit 10")}
 ROWS = list(QUERIES)
 TABLES = {"sales": {"id": "bigint", "customer": "bigint", "shop": "bigint", "amount": "decimal(9,2)", "day": "date",
                     "note": "varchar"},

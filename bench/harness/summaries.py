@@ -10,8 +10,8 @@ import argparse
 import contextlib
 import json
 import math
-import os
 import random
+import resource
 import shutil
 import statistics
 from collections.abc import Iterator
@@ -73,10 +73,15 @@ def job(build: Path, options: str, table: str, output: str) -> list[object]:
             f"--output={output}", "--replace", "--workers=2"]
 
 
+def processor_seconds() -> float:
+    usage = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return usage.ru_utime + usage.ru_stime
+
+
 def cost_of(output: str, command: list[object]) -> Cost:
     run("sh", "-ec", f"rm -rf {output}; mkdir {output}; cat *.* > /dev/null; sync . *.*")
-    before = sum(os.times()[2:4])
-    return Cost(timed(*command) + timed("sh", "-c", f"sync . {output}/part-*"), sum(os.times()[2:4]) - before)
+    before = processor_seconds()
+    return Cost(timed(*command) + timed("sh", "-c", f"sync . {output}/part-*"), processor_seconds() - before)
 
 
 def take_turns(commands: dict[str, list[object]], rounds: int) -> list[Cost]:

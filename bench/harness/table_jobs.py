@@ -67,8 +67,6 @@ class Job(NamedTuple):
 JOBS = {
     "sorted-groups": Job(f"--input sales.csv {CSV} --by buyer --columns buyer,day,id --sort-key day --sort-key id "
                          "--reduce cat", f"select buyer, day, id from {table('sales.csv')} order by all", True),
-    "distinct": Job(f"--input sales.csv {CSV} --by town,buyer --then --by 1",
-                    f"select town, count(distinct buyer) from {table('sales.csv')} group by 1"),
     "wide-quoted": Job(f"--input wide.csv {CSV} --by town --compute sum:amount",
                        f"select town, sum(amount) from {table('wide.csv')} group by 1"),
     "sort-csv": Job(f"--input sales.csv {CSV} --columns day,amount,id,town,buyer --sort-key day --sort-key amount:nr "
