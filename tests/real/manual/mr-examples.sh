@@ -9,7 +9,7 @@ python3 - "$TOP/docs/MAPREDUCE.md" "$WORK" <<'P'
 import re, sys
 text = open(sys.argv[1]).read()
 examples = re.findall(r"^```sh\n((?:(?!^```).)*)^```\n\n```text\n(.*?)^```$", text, re.M | re.S)
-assert len(examples) == 16 and text.index("```sh") < 400, len(examples)
+assert len(examples) == 17 and text.index("```sh") < 400, len(examples)
 examples = [e for e in examples if not re.search("duckdb|datamash", e[0])]  # mr-recipes runs these.
 for n, (script, want) in enumerate(examples, 1):
     assert "quorumfs mr " in script and want.strip()
