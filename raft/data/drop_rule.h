@@ -2,7 +2,8 @@
  *
  * The band must have settled on other members, but that does not suffice, because they may have died since, or be fewer
  * than the target. A copy goes only while the target number of holders are reachable and complete. A node that is short
- * of space needs only the minimum number, and counts each reachable holder that is not known to have lost data.
+ * of space needs only the minimum number, and counts each reachable holder that is not known to have lost data. That
+ * never applies to data on a faulty store, because its drop frees nothing.
  *
  * Unless the data is new (reading.h), all counted holders must also have just read it (receipts.h). A node that is
  * short of space settles for the minimum number of receipts after ten seconds.
@@ -38,7 +39,7 @@ struct drop_case {
     uint32_t marked_target; /* see struct node_copies */
     uint32_t later_min;     /* in a checkpoint that has yet to be installed, or 0 */
     uint64_t keep_until;    /* see node_keep_surplus() */
-    bool is_short;          /* of space */
+    bool is_short;          /* of space, and the drop would free some */
     bool keeps_fallback;    /* see fallback.h */
 
     bool row_is_recent;       /* The node has applied what was committed a second ago. */

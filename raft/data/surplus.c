@@ -60,7 +60,7 @@ static struct drop_case case_of(const struct node_data *nd, const struct band *b
                           .min = s->copies.min,
                           .later_min = s->later_min,
                           .keep_until = s->keep_until,
-                          .is_short = is_short,
+                          .is_short = is_short && !log_on_faulty_store(nd->log, index),
                           .keeps_fallback = nd->fallback.state == FALLBACK_KEPT,
                           .row_is_recent = s->current,
                           .row_is_latest = view.leader && as_of >= raft_known_commit(nd->core),
@@ -163,7 +163,8 @@ static bool trim_entry(struct node_data *nd, struct data_share *share, uint64_t 
     const struct log_excess excess = log_excess(nd->log, index, lister);
     if (excess.dead && (b->code.k || b->kept_code.k || b->former_k)) log_drop_dead(nd->log, index);
     if (!excess.live || !band_trims_on(b, nd->cfg->id)) return true;
-    if (data__lacks_data_of(nd, index)) { /* Its report shows a failed disk only a second later. */
+    /* Its report shows a failed disk only a second later. */
+    if (data__lacks_data_of(nd, index) || (is_short && log_on_faulty_store(nd->log, index))) {
         keep(nd, index, index);
         return true;
     }
@@ -213,6 +214,8 @@ static bool drop_some(struct node_data *nd, struct index_span *span, uint32_t *b
     const struct drop_case c = case_of(nd, &b, first, data__view(nd).applied, is_short);
     enum drop_verdict verdict = decide(nd, &c);
     last = min_u64(last, b.last);
+    if (is_short) last = log_last_alike(nd->log, first, last, budget);
+    if (verdict == DROP_REFUSED && log_stores_some(nd->log, first, last)) log_leave_on_faulty_stores(nd->log);
     if (verdict == DROP_ALLOWED) {
         span->first = drop(nd, &c, first, last, budget);
     } else if (verdict != DROP_AWAITS_LOG) {

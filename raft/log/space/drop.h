@@ -14,6 +14,15 @@ bool log_stores_some(struct log *log, uint64_t first, uint64_t last);
 /* Skips a bounded number of these entries that have no such data, and returns the next index. */
 uint64_t log_skip_unstored(struct log *log, uint64_t first, uint64_t last);
 
+/* ---- faulty stores, from which a drop frees no space ---- */
+
+/* Returns whether some of the entry is on a store that has failed or is away. */
+bool log_on_faulty_store(const struct log *log, uint64_t index);
+/* Returns the index up to which no stored entry differs from `first` in that respect. `budget` is as for log_drop(). */
+uint64_t log_last_alike(const struct log *log, uint64_t first, uint64_t last, uint32_t *budget);
+/* For some seconds, no data moves from a failed store to the data directory, where a shortage could cost it. */
+void log_leave_on_faulty_stores(struct log *log);
+
 /* ---- columns; these functions concern one entry before log_first() ---- */
 
 /* Returns the bytes that are stored, including parity, and sets `live` to the entry's live count. */

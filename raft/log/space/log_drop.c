@@ -6,6 +6,8 @@
 
 #include "raft/log/log_priv.h"
 
+#define LEAVE_NS (10 * NS_PER_S)
+
 uint64_t log_drop(struct log *log, uint64_t first, uint64_t last, uint32_t *budget)
 {
     struct place_at it;
@@ -43,6 +45,46 @@ bool log_stores_some(struct log *log, uint64_t first, uint64_t last)
 {
     uint64_t index = log_skip_unstored(log, first, last);
     return index <= last && log_skip_unstored(log, index, index) == index;
+}
+
+static bool is_on_faulty_store(const struct log *log, const struct piece *p)
+{
+    const struct store *store = p->seg == SEG_NONE ? NULL : raft__seg_at(log, p->seg)->store;
+    return store && !store->trusted;
+}
+
+bool log_on_faulty_store(const struct log *log, uint64_t index)
+{
+    struct place_at it;
+    raft__place_seek(&log->places, index, 0, &it);
+    for (const struct piece *p; (p = raft__place_get(&log->places, &it)) && p->index == index;
+         raft__place_next(&log->places, &it))
+        if (is_on_faulty_store(log, p)) return true;
+    return false;
+}
+
+uint64_t log_last_alike(const struct log *log, uint64_t first, uint64_t last, uint32_t *budget)
+{
+    const bool is_faulty = log_on_faulty_store(log, first);
+    bool has_faulty_store = false;
+    struct place_at it;
+    for (uint32_t i = 0; i < log->stores.nknown; i++) has_faulty_store |= !log->stores.known[i]->trusted;
+    if (!has_faulty_store) return last;
+    /* Half of the budget is left for the drop. */
+    for (uint32_t left = *budget / 2; left; left--, --*budget) {
+        const struct piece *p =
+            raft__place_seek(&log->places, first + 1, 0, &it) ? raft__place_get(&log->places, &it) : NULL;
+        if (!p || p->index > last) return last;
+        if (log_on_faulty_store(log, p->index) != is_faulty) return p->index - 1;
+        first = p->index;
+    }
+    return first;
+}
+
+void log_leave_on_faulty_stores(struct log *log)
+{
+    for (uint32_t i = 0; i < log->stores.nknown; i++)
+        if (!log->stores.known[i]->trusted) log->stores.known[i]->left_until = clock_now(log->clock) + LEAVE_NS;
 }
 
 bool log_is_moving(const struct log *log, uint64_t index)

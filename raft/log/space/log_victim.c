@@ -107,7 +107,8 @@ static void rank_move(struct log *log, struct seg *s)
 static bool fits_elsewhere(const struct log *log, const struct seg *s)
 {
     if (!s->store) return raft__stores_have_room(log); /* What does not fit is compacted in place. */
-    return !s->store->readable || raft__stores_can_take(log, cost_of(s)) || raft__data_has_room(log);
+    if (!s->store->readable || raft__stores_can_take(log, cost_of(s))) return true;
+    return raft__data_has_room(log) && (s->store->trusted || clock_now(log->clock) >= s->store->left_until);
 }
 
 bool raft__victim_moves(const struct log *log, const struct seg *s)

@@ -74,6 +74,7 @@ struct store {
     uint32_t nsegs, unscanned;
     uint64_t npieces, bytes;
     uint64_t freed_at;     /* log.next_no when one of its segments was last freed, wholly or in part */
+    uint64_t left_until;   /* see log_leave_on_faulty_stores() */
     uint64_t list_version; /* of the file `stores` that must be durable before data is written */
     uint64_t scan_version; /* and before it is scanned */
 };
