@@ -63,6 +63,10 @@ members would remain than *copies --min* requires.
 
 An interrupted removal loses no copy. The cluster may cancel it, for example if a repair needs that member.
 
+Before a member that does not answer is removed or replaced, the others are scrubbed at full speed too. If they have
+damage that they cannot repair, the command is refused, because that member may have the only good copy. *--force* omits
+this scrub. So does a *join* whose machine has the old member's address or data disks.
+
 ## transfer
 
 *transfer* [*--timeout* _TIME_] [*--json*] [_ID_]

@@ -118,7 +118,7 @@ static bool list_last_copies(struct change *c, const struct view *v)
     return !c->output.list_last_copies || c->output.list_last_copies(c->output.arg, v->member.id);
 }
 
-/* Without bands, a dead member may go at once, but the others may have the same damage. */
+/* Without bands, no data of a dead member has to move, but the others may have the same damage. */
 static void list_unplaced_loss(struct change *c, const struct view *v)
 {
     if (v->step == DRAIN_DONE && !v->status.placing && !v->member.reachable) list_last_copies(c, v);
@@ -137,6 +137,24 @@ static enum step_result refuse_too_few(struct change *c, const struct view *v)
                         change__label(c, v->member.id).text, v->status.settings.min);
 }
 
+/* The member may have the only good copy of data that is damaged on the others, and nobody can ask it. A successor that
+ * has its stores gives up no copy, and one that has its address shows that the machine is gone. */
+static bool leaves_in_silence(const struct change *c, const struct view *v)
+{
+    const struct node_facts *n = change__member(c, v->member.id);
+    if (!n || n->answered || v->member.reachable || c->intent.force || c->brings_stores) return false;
+    if (c->intent.node && c->intent.addr && strcmp(n->member.addr, c->intent.addr) == 0) return false;
+    return (n->listed.votes && !v->member.witness) || (v->status.placing && v->member.held_bytes);
+}
+
+static enum step_result refuse_silent(struct change *c, uint64_t id)
+{
+    return change__fail(c, EXIT_FAILED,
+                        "%s does not answer, and stays a member. Start it and repeat the command. If it is gone for "
+                        "ever, `quorumfs member remove %" PRIu64 " --force` gives up that data",
+                        change__label(c, id).text, id);
+}
+
 static enum step_result refuse_stranded(struct change *c, uint64_t id, bool loses)
 {
     if (!loses)
@@ -152,10 +170,7 @@ static enum step_result refuse_stranded(struct change *c, uint64_t id, bool lose
             "note: if its stores have survived, give them to `quorumfs join` with --store, and use a token from "
             "`quorumfs token create --replace %" PRIu64 "`",
             id);
-    return change__fail(c, EXIT_FAILED,
-                        "%s does not answer, and stays a member. Start it and repeat the command. If it is gone for "
-                        "ever, `quorumfs member remove %" PRIu64 " --force` gives up that data",
-                        change__label(c, id).text, id);
+    return refuse_silent(c, id);
 }
 
 static enum step_result refuse(struct change *c, const struct view *v)
@@ -230,6 +245,12 @@ enum step_result change__check_removal(struct change *c, const struct forecast_c
         list_last_copies(c, &v);
     }
     if (c->intent.dry_run) list_unplaced_loss(c, &v);
+    if (c->intent.dry_run && leaves_in_silence(c, &v))
+        change__warn(
+            c,
+            "note: this preview has read no copy. The removal first scrubs the other members, and is refused if "
+            "they need the data of %s",
+            change__label(c, v.member.id).text);
     if (breaks_reservations(c, &v, proposal)) return refuse_for_reservations(c, proposal);
     if (c->intent.kind == CHANGE_CHECK_REPLACEABLE && is_inherited(c, &v) && !c->intent.with_stores)
         change__warn(c,
@@ -450,11 +471,25 @@ static bool has_full_copy(const struct change *c, const struct view *v)
     return !v->status.placing && v->member.held_bytes && n && (n->answered || v->member.reachable);
 }
 
+/* The verdict covers only the bands that count on the member, but its disks may also have replaced copies. */
+static enum step_result read_remaining_copies(struct change *c, const struct view *v)
+{
+    const enum step_result read = change__scrub_others(c, v->member.id);
+    if (read != STEP_DONE || !change__scrubs_left_damage(c)) return read;
+    if (!v->member.last_copy_bytes && !v->status.bytes_by_copies[0]) return STEP_DONE;
+    change__warn(c,
+                 "note: the other members have damaged data, of which %s may have a good copy; `quorumfs scrub "
+                 "--list-damaged` names the files",
+                 change__label(c, v->member.id).text);
+    return refuse_silent(c, v->member.id);
+}
+
 enum step_result change__await_drain(struct change *c)
 {
     if (!needs_drain(c)) return STEP_DONE;
     const struct view v = look_at_drain(c);
     if (is_in_doubt(c, &v)) return STEP_PENDING;
+    if (v.step == DRAIN_DONE && leaves_in_silence(c, &v)) return read_remaining_copies(c, &v);
     if (v.step == DRAIN_DONE) return has_full_copy(c, &v) ? change__scrub_others(c, v.member.id) : STEP_DONE;
     if (is_inherited(c, &v)) return await_offers(c, &v);
     return v.step == DRAIN_MOVE ? await_move(c, &v) : give_up(c, &v);

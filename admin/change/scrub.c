@@ -1,7 +1,8 @@
 /* scrub.c - has the other members read their copies before a command gives up one that no band has released.
  *
  * That is the copy of a member in a cluster without bands, one on a failed disk, or one that was replaced in its
- * member's absence. A scrub repairs damage from it while it is still there. */
+ * member's absence. A scrub repairs damage from it while it is still there. The copy of a silent member repairs
+ * nothing, but the scrub shows whether it is needed. */
 #include "admin/change/step.h"
 
 #define SCRUB_RATE ((uint64_t)4096 * MIB) /* The operator is waiting, so only the disks limit it. */
@@ -116,4 +117,13 @@ enum step_result change__scrub_others(struct change *c, uint64_t id)
     if (!slowest) return STEP_DONE;
     if (change__waited(c) >= CHANGE_REPORTS_MS && change__progress_is_due(c)) show_progress(c, slowest);
     return STEP_PENDING;
+}
+
+bool change__scrubs_left_damage(const struct change *c)
+{
+    for (size_t i = 0; c->scrubs && i < SCRUBS_MAX; i++) {
+        const struct node_facts *n = c->scrubs->v[i].damaged_at ? change__member(c, c->scrubs->v[i].node) : NULL;
+        if (n && (!n->answered || status_nonzero(n->status.scrub_last_unrepaired))) return true;
+    }
+    return false;
 }

@@ -137,6 +137,7 @@ void change__announce_removal(struct change *c, const struct forecast_change *pr
 /* scrub.c */
 /* Is done once the running storage members other than `id` have each been scrubbed, or at once with --force. */
 enum step_result change__scrub_others(struct change *c, uint64_t id);
+bool change__scrubs_left_damage(const struct change *c);
 /* disks.c */
 change_step_fn change__await_node, change__check_paths, change__check_disk_space, change__release_exchanged,
     change__add_store, change__await_use, change__empty_old, change__verify_others, change__release_old,

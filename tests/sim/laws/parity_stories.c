@@ -233,7 +233,8 @@ static void removal_of_a_dead_holder_narrows_the_code(uint64_t seed)
     story_end(w);
 }
 
-/* A new holder can find that the range is lost within milliseconds of the removal, so the record must not lag. */
+/* A new holder can find that the range is lost within milliseconds of the removal, so the record must not lag.
+ * The column goes bad just after the removal has had it read. */
 static void dead_holder_is_removed_beside_a_corrupt_column(uint64_t seed)
 {
     struct laws *w = begin_coded(seed, "1111", 2, 2);
@@ -243,9 +244,12 @@ static void dead_holder_is_removed_beside_a_corrupt_column(uint64_t seed)
     laws_each_machine(m, w) if (laws_copy_on(f, m)->state == COPY_INTACT) holders[count++] = m;
     REQUIRE(w, count == 3);
     story_strike(w, laws_id(holders[0]), FAULT_SWITCHED_OFF);
+    const struct scrub_record *scrubs = log_scrub_record(holders[1]->server->node->log);
+    const uint64_t passes = scrubs->passes;
+    laws_begin_command(w, (struct change_intent){CHANGE_REMOVE, .leaves = laws_id(holders[0])});
+    for (; scrubs->passes == passes; laws_sleep(w, 1)) REQUIRE(w, w->command.change);
     story_corrupt(w, holders[1], f);
     REQUIRE(w, !sim_is_lost(w->cluster, f->range));
-    laws_begin_command(w, (struct change_intent){CHANGE_REMOVE, .leaves = laws_id(holders[0])});
     for (uint64_t end = laws_now(w) + LAWS_PATIENCE_MS; w->committed.n == 4; laws_sleep(w, 1))
         REQUIRE(w, laws_now(w) < end);
     REQUIRE(w, sim_is_lost(w->cluster, f->range));
