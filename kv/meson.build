@@ -182,6 +182,7 @@ kv_sources = files(
   'store/locks/pid_files.c',
   'store/locks/readers.c',
   'store/snapshots/holds.c',
+  'store/snapshots/last_day.c',
   'store/snapshots/last_whole.c',
   'store/snapshots/named.c',
   'store/snapshots/schedule.c',

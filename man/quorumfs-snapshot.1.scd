@@ -38,9 +38,10 @@ quorumfs-snapshot - take snapshots, and restore files from them
 	options, show the schedule. While the cluster has a standby, the period of *--every* stays unless you give that
 	option or *--off*.
 
-*snapshot schedule --when-full* delete|keep
-	By default, a write that finds the disks full deletes scheduled snapshots. With keep, it fails instead. A standby
-	always keeps its snapshots.
+*snapshot schedule --when-full* keep-day|keep|delete
+	Choose which scheduled snapshots a write may delete when it finds the disks full. A write that needs the space of
+	the others fails. The default, keep-day, spares the newest one that is at least a day old, or the oldest one if none
+	is that old. With keep, all are spared, and with delete, none. A standby always keeps its snapshots.
 
 *snapshot diff* _OLDER_ [_NEWER_] [*--path* _PATH_] [*--renames*] [*--json*]
 	List the paths that were added (A), changed (M) or removed (D). _NEWER_ defaults to the current tree.

@@ -74,6 +74,11 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations: *problem
+      - alert: QuorumfsClusterFull
+        expr: max by (job, node, code, subject) (quorumfs_problem{code="cluster-full"})
+        for: 1m
+        labels: {severity: critical}
+        annotations: *problem
       - alert: QuorumfsClusterFilling
         expr: max by (job, node, code, subject) (quorumfs_problem{code="cluster-filling"})
         for: 5m
@@ -135,7 +140,7 @@ groups:
           code!~"no-quorum|commits-stalled|node-cloned|clock-wrong|node-down|node-cut-off",
           code!~"node-lagging|node-rebuilding|node-catching-up|copies-missing|data-unreachable|move-stuck",
           code!~"disk-faulty|cluster-filling|fetch-stalled|disk-filling|disk-errors|scrub-overdue",
-          code!~"scrub-too-slow|scrub-unrepaired|memory-low|data-lost|certificate-due|node-forked"})
+          code!~"scrub-too-slow|scrub-unrepaired|memory-low|data-lost|certificate-due|node-forked|cluster-full"})
         for: 5m
         labels: {severity: warning}
         annotations: *problem

@@ -86,6 +86,23 @@ static bool logs_refuse_writes(const struct cluster_facts *f)
            status_nonzero(leader->status.writes_refused);
 }
 
+/* The deletion of the one snapshot would only pass its role to the next, so the command names all that have to go. */
+static void report_last_day(struct problems *list, const struct status *leader)
+{
+    char date[IO_DATE_MAX];
+    const uint64_t ends = status_or(leader->last_day_ends, 0);
+    char *detail = str_printf("they need the space of the snapshot %s, which keeps a day of history; the leader %s%s",
+                              leader->last_day_snapshot,
+                              ends ? "gives that space up by " : "keeps it, because the schedule will not replace it",
+                              ends ? io_date((int64_t)ends, date) : "");
+    char *command = leader->last_day_in_the_way ? str_printf("delete %s", leader->last_day_in_the_way)
+                                                : str_printf("schedule --when-full delete");
+    PROBLEM_ADD(list, CLUSTER_FULL, .detail = detail, .advice = leader->last_day_snapshot, .amount = command,
+                .remedy = REMEDY_END_LAST_DAY);
+    free(detail);
+    free(command);
+}
+
 void space_cluster_problems(struct problems *list, const struct cluster_facts *f, const struct kv_copies_status *copies)
 {
     const char *detail = "too few voters have disk space";
@@ -93,7 +110,9 @@ void space_cluster_problems(struct problems *list, const struct cluster_facts *f
     if (!safety_has_quorum(&view)) return;
     const struct status *leader = &f->nodes[f->leader].status;
     const bool lasts = !status_nonzero(leader->writes_regain_space);
-    if (!copies || !placement_limits_space(copies)) {
+    if (leader->last_day_snapshot) {
+        report_last_day(list, leader);
+    } else if (!copies || !placement_limits_space(copies)) {
         if (lasts && logs_refuse_writes(f))
             PROBLEM_ADD(list, CLUSTER_FULL, .detail = detail, .remedy = remedy_for_space(f));
     } else if (status_nonzero(leader->writes_refused)) {

@@ -70,8 +70,8 @@ static const struct option_row options[] = {
     {"--keep N", KEEP(KV_SNAPSHOT_EVERY), .min = 1, .help = "how many snapshots of --every to keep"},
     {"--off", OPTION_ON, FIELD(off), "take no more snapshots; the existing ones stay", .verbs = "schedule"},
     {"--when-full ACTION", OPTION_CHOICE, FIELD(when_full),
-     "on a full disk, delete scheduled snapshots (the default), or keep them and refuse writes",
-     .choices = "delete keep", .verbs = "schedule"},
+     "on a full disk, delete scheduled snapshots, keep them all, or keep a day of history (the default)",
+     .choices = "delete keep keep-day", .verbs = "schedule"},
     {"--renames", OPTION_ON, FIELD(renames), "report a rename as such, not as a removal and an addition",
      .verbs = "diff"},
     {"--path PATH", OPTION_PATH, FIELD(dir), "compare only this file or directory", .verbs = "diff"},
@@ -249,11 +249,20 @@ static void print_options_of(const struct kv_schedule *schedule)
     if (kv_schedule_total(schedule) == 0) fputs(" none", stdout);
 }
 
+static const char *when_full_name(const struct command *c)
+{
+    static const char *const names[] = {
+        [KV_WHEN_FULL_DELETE] = "delete", [KV_WHEN_FULL_KEEP] = "keep", [KV_WHEN_FULL_KEEP_DAY] = "keep-day"};
+    if (c->volume) return names[KV_WHEN_FULL_KEEP];
+    return c->when_full < sizeof names / sizeof *names ? names[c->when_full] : "unknown";
+}
+
 static void print_schedule(const struct command *c)
 {
     fputs("schedule:", stdout);
     print_options_of(&c->catalog.summary.schedule);
-    puts(c->when_full == KV_WHEN_FULL_KEEP && !c->volume ? " --when-full keep" : "");
+    if (!c->volume && c->when_full != KV_WHEN_FULL_KEEP_DAY) printf(" --when-full %s", when_full_name(c));
+    putchar('\n');
 }
 
 static void print_schedule_json(const struct kv_schedule *schedule)
@@ -376,7 +385,7 @@ static void print_json(const struct command *c, const struct listing *l)
         kv_json_u64("expired", catalog->summary.expired);
     }
     print_schedule_json(&catalog->summary.schedule);
-    kv_json_text("when_full", c->volume || c->when_full == KV_WHEN_FULL_KEEP ? "keep" : "delete");
+    kv_json_text("when_full", when_full_name(c));
     if (!c->volume) print_volumes_json(buf_slice(&l->volumes));
     kv_json_array("snapshots");
     for (const struct fs_snapshot *s = catalog->snapshots; s < catalog->snapshots + catalog->count; s++) {
@@ -406,6 +415,9 @@ static int load_when_full(struct command *c)
 static int store_when_full(struct command *c)
 {
     int err = call(c, (struct kv_op){.code = KV_WHEN_FULL_SET, .mode = c->when_full}, NULL);
+    if (err == -EOPNOTSUPP) return fail(EXIT_FAILED, "--when-full keep-day needs 0.14.0 on all members");
+    if (!err && c->when_full == KV_WHEN_FULL_DELETE && kv_client_level(c->client.kv) < LEVEL_0_14)
+        notice("note: repeat this command once all members run 0.14.0, which keeps a day of history by default");
     return err ? catalog_failed(err, "change the schedule") : EXIT_OK;
 }
 

@@ -38,8 +38,8 @@ struct kv_schedule {
     uint32_t keep[KV_SNAPSHOT_KINDS]; /* 0: this kind is not scheduled */
 };
 
-/* What a full disk does to scheduled snapshots. */
-enum kv_when_full { KV_WHEN_FULL_DELETE, KV_WHEN_FULL_KEEP };
+/* What a full disk does to scheduled snapshots. KEEP_DAY is the default from LEVEL_0_14. */
+enum kv_when_full { KV_WHEN_FULL_DELETE, KV_WHEN_FULL_KEEP, KV_WHEN_FULL_KEEP_DAY };
 
 /* A reply to SNAPSHOT_LIST is one summary, followed by snapshots in the order of their creation. */
 struct kv_snapshot_summary {

@@ -465,6 +465,8 @@ static uint64_t room_bytes(const struct budget_balance *b)
     return free_bytes(&compacted);
 }
 
+uint64_t budget_compacted_room(const struct budget_balance *b) { return room_bytes(b); }
+
 /* ---- what deletions achieve ---- */
 
 void budget_look_ahead(struct budget_balance *balance, const struct budget *b, bool data_moves)

@@ -164,6 +164,8 @@ uint64_t budget_offer(const struct budget_balance *b, struct fs_tally returning)
 bool budget_fits(const struct budget_balance *b, uint64_t bytes);
 /* Returns whether a large write would be refused even if no other change were in flight. */
 bool budget_refuses_writes(const struct budget_balance *b);
+/* Returns the free space once dead data has been compacted. budget_shortfall() falls as this rises. */
+uint64_t budget_compacted_room(const struct budget_balance *b);
 /* As budget_fits(), for a write to a range that fallocate has reserved. */
 bool budget_fits_reserved(const struct budget_balance *b, uint64_t bytes);
 /* The same for a change that also reserves space. */

@@ -2,6 +2,7 @@
 #include "base/version.h"
 #include "kv/server/cluster/clients.h"
 #include "kv/server/data/defrag.h"
+#include "kv/server/snapshots/snapshots.h"
 #include "kv/server/space/available.h"
 #include "kv/server/space/lost.h"
 #include "kv/server/server.h"
@@ -355,6 +356,7 @@ static void copies(struct kv_server *s, const struct node_status *st, struct buf
     const struct kv__available available = kv__available(s);
     STATUS_PUT(out, free_bytes, available.df.avail);
     STATUS_PUT(out, free_snapshot_bytes, available.snapshot_bytes);
+    kv__snapshots_status(s, out);
     kv__place_census(s->place, &census);
     census_encode(&census, &encoded);
     put_hex(out, STATUS_KEY(census), &encoded);

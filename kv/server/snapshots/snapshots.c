@@ -7,6 +7,8 @@
 #include "kv/server/space/space.h"
 #include "kv/server/leases/unsaved.h"
 #include "kv/space/place.h"
+#include "kv/status.h"
+#include "kv/store/snapshots/last_day.h"
 #include "kv/store/snapshots/last_whole.h"
 #include "kv/store/snapshots/named.h"
 #include "kv/store/snapshots/volume_schedule.h"
@@ -19,6 +21,8 @@
 #define PAUSE_NS   (2 * NS_PER_MS) /* between the steps of a survey */
 #define FRESH_NS   (10 * NS_PER_S) /* A survey is used for this long. */
 #define EXPLAIN_NS (60 * NS_PER_S)
+#define REPORT_NS  (60 * NS_PER_S) /* The status uses a survey, and remembers a refusal, for this long. */
+#define NAMES_MAX  64u             /* in the status */
 
 struct kv__expiry {
     uint64_t short_since, short_seen; /* when the current lack of space began, and when it was last noticed */
@@ -35,6 +39,8 @@ struct kv__expiry {
     uint64_t surveyed_at;
     uint64_t retained, swept_bytes, pinned; /* when it began */
     struct kv__expendable *expendable;
+    struct buf in_the_way; /* the u32 ids of the snapshots that would go but for the day of history, newest first */
+    uint64_t refused_room, refused_until; /* what the last change that failed for them needed; how long that counts */
 };
 
 static bool has_lasted(struct kv__expiry *e, uint64_t now, uint64_t ns)
@@ -60,13 +66,15 @@ static void note_sweep(struct kv_server *s)
     s->expiry->reclaim_until = clock_now(s->clock) + RECLAIM_NS;
 }
 
+static uint32_t last_day(const struct kv_server *s) { return kv__last_day_snapshot(s->store, clock_wall(s->clock)); }
+
 /* Returns true until all deletions have had their effect, whoever asked for them. */
 static bool awaits_deletion(struct kv_server *s, const struct fs_snapshot_totals *totals, uint64_t now)
 {
     struct kv__expiry *e = s->expiry;
     struct fs_snapshot snapshot;
     bool exists = e->deleting && e->term == s->term && fs_snapshot_get(&s->store->fs, e->deleting, &snapshot);
-    if (exists && kv__named_expirable(s->store, &snapshot)) return true;
+    if (exists && kv__named_expirable(s->store, &snapshot) && snapshot.id != last_day(s)) return true;
     e->deleting = 0;
     return (totals->sweeping && (totals->retained || unawaited_bytes(s))) || now < e->reclaim_until;
 }
@@ -75,10 +83,12 @@ static void explain(struct kv_server *s, const struct fs_snapshot_totals *totals
 {
     if (totals->retained == 0 || (s->expiry->explained_at && now - s->expiry->explained_at < EXPLAIN_NS)) return;
     s->expiry->explained_at = now;
-    bool keeps = kv__named_when_full(s->store) == KV_WHEN_FULL_KEEP;
+    const char *why = "deleting scheduled ones would not free enough";
+    if (kv__named_when_full(s->store) == KV_WHEN_FULL_KEEP) why = "this cluster keeps them";
+    if (s->expiry->in_the_way.n) why = "this cluster keeps a day of history";
     trace_warn(s->trace,
                "the disks are full, and snapshots retain %" PRIu64 " bytes, but %s; see `quorumfs snapshot list`",
-               totals->retained, keeps ? "this cluster keeps them" : "deleting scheduled ones would not free enough");
+               totals->retained, why);
 }
 
 /* ---- which snapshots free how much ---- */
@@ -108,10 +118,11 @@ static bool is_outdated(const struct kv_server *s, uint64_t retained)
 }
 
 /* Returns true if a complete survey describes the present state. Otherwise one is running. */
-static bool survey(struct kv_server *s, uint64_t retained)
+static bool survey(struct kv_server *s, uint64_t retained, uint64_t fresh_ns)
 {
     struct kv__expiry *e = s->expiry;
-    if (e->survey && e->surveyed && is_outdated(s, retained)) drop_survey(s);
+    const bool is_stale = clock_now(s->clock) - e->surveyed_at > fresh_ns;
+    if (e->survey && e->surveyed && (is_stale || is_outdated(s, retained))) drop_survey(s);
     if (e->survey) return e->surveyed;
     e->retained = retained;
     e->swept_bytes = s->store->fs.local.swept_bytes;
@@ -124,16 +135,22 @@ static bool survey(struct kv_server *s, uint64_t retained)
 
 /* ---- making space ---- */
 
-static bool is_expirable(void *store, const struct fs_snapshot *snapshot)
+struct candidates {
+    const struct kv__store *store;
+    uint32_t spared; /* an id, or 0 */
+};
+
+static bool is_expirable(void *candidates, const struct fs_snapshot *snapshot)
 {
-    return kv__named_expirable(store, snapshot);
+    const struct candidates *c = candidates;
+    return snapshot->id != c->spared && kv__named_expirable(c->store, snapshot);
 }
 
-static bool is_dispensable(void *store, const struct fs_snapshot *snapshot)
+static bool is_dispensable(void *candidates, const struct fs_snapshot *snapshot)
 {
-    const struct kv__store *st = store;
-    if (kv__is_last_whole(st->map, snapshot->id)) return false;
-    return is_expirable(store, snapshot) && !kv__standby_needs(store, snapshot->id);
+    const struct candidates *c = candidates;
+    if (kv__is_last_whole(c->store->map, snapshot->id)) return false;
+    return is_expirable(candidates, snapshot) && !kv__standby_needs(c->store, snapshot->id);
 }
 
 struct shortfall {
@@ -148,11 +165,22 @@ static bool makes_up(const void *shortfall, struct fs_tally freed)
 }
 
 /* The snapshots that standbys or full voters need go last. */
-static bool choose(const struct kv_server *s, const struct shortfall *lack, struct buf *ids)
+static bool choose_among(const struct kv_server *s, const struct shortfall *lack, uint32_t spared, struct buf *ids)
 {
     const struct fs_yield_goal goal = {makes_up, lack};
-    return fs_yield_choose(s->expiry->survey, &s->store->fs, goal, is_dispensable, s->store, ids) ||
-           fs_yield_choose(s->expiry->survey, &s->store->fs, goal, is_expirable, s->store, ids);
+    struct candidates candidates = {s->store, spared};
+    return fs_yield_choose(s->expiry->survey, &s->store->fs, goal, is_dispensable, &candidates, ids) ||
+           fs_yield_choose(s->expiry->survey, &s->store->fs, goal, is_expirable, &candidates, ids);
+}
+
+/* Also notes whether only the day of history prevents a choice. */
+static bool choose(struct kv_server *s, const struct shortfall *lack, struct buf *ids)
+{
+    const uint32_t spared = last_day(s);
+    buf_clear(&s->expiry->in_the_way);
+    if (choose_among(s, lack, spared, ids)) return true;
+    if (spared) choose_among(s, lack, 0, &s->expiry->in_the_way);
+    return false;
 }
 
 static void expire(struct kv_server *s, struct slice ids)
@@ -206,8 +234,13 @@ bool kv__snapshots_make_space(struct kv_server *s, uint64_t lacking, bool proven
     if (proven) s->expiry->reclaim_until = 0;
     bool hopeless = !makes_up(&lack, (struct fs_tally){totals.retained + unawaited_bytes(s), totals.retained_marked});
     if (!hopeless && awaits_deletion(s, &totals, now)) return true;
-    if (!hopeless && !survey(s, totals.retained)) return true;
+    if (!hopeless && !survey(s, totals.retained, FRESH_NS)) return true;
     bool helps = !hopeless && choose(s, &lack, &ids);
+    if (!hopeless && s->expiry->in_the_way.n) {
+        const struct budget_balance present = kv__place_balance(s->place);
+        s->expiry->refused_until = now + REPORT_NS;
+        s->expiry->refused_room = budget_compacted_room(&present) + lacking;
+    }
     if (!helps) explain(s, &totals, now);
     bool is_certain = helps && has_lasted(s->expiry, now, proven ? PROVEN_NS : CONFIRM_NS) &&
                       now >= s->expiry->doubted_at + CONFIRM_NS;
@@ -219,6 +252,44 @@ bool kv__snapshots_make_space(struct kv_server *s, uint64_t lacking, bool proven
     return helps;
 }
 
+/* ---- the day of history ---- */
+
+/* A full cluster needs no attempt to write, so a restart hides nothing. Only a refusal shows that a large reservation
+ * lacks space in a cluster that is not full. */
+static void review_last_day(struct kv_server *s)
+{
+    struct kv__expiry *e = s->expiry;
+    const struct budget_balance present = kv__place_balance(s->place);
+    const uint64_t retained = fs_snapshot_totals(&s->store->fs).retained, room = budget_compacted_room(&present);
+    const uint64_t large = min_u64(KV_DATA_MAX, present.segment_bytes);
+    if (clock_now(s->clock) >= e->refused_until || room >= e->refused_room) e->refused_room = 0;
+    const bool is_full = budget_refuses_writes(&present) && (present.placing || !kv__space_may_fit(s, large));
+    if (!(is_full || e->refused_room) || present.keeps_snapshots || !retained || !last_day(s)) {
+        buf_clear(&e->in_the_way);
+    } else if (survey(s, retained, REPORT_NS)) {
+        const uint64_t lacking = max_u64(budget_shortfall(&present, large, 0), plan_minus(e->refused_room, room));
+        struct buf ids = {0};
+        choose(s, &(struct shortfall){kv__place_lasting(s->place), lacking}, &ids);
+        buf_free(&ids);
+    }
+}
+
+void kv__snapshots_status(struct kv_server *s, struct buf *out)
+{
+    const struct slice ids = buf_slice(&s->expiry->in_the_way);
+    struct fs_snapshot snapshot;
+    struct buf names = {0};
+    if (!ids.n || !fs_snapshot_get(&s->store->fs, last_day(s), &snapshot)) return;
+    STATUS_PRINT(out, last_day_snapshot, "%.*s", (int)snapshot.name.n, (const char *)snapshot.name.p);
+    STATUS_PUT(out, last_day_ends,
+               kv__last_day_ends(s->store, load_u32(ids.p), (uint64_t)clock_wall(s->clock) / NS_PER_S));
+    for (struct reader in = reader_of(ids); ids.n <= NAMES_MAX * sizeof(uint32_t) && reader_left(&in);)
+        if (fs_snapshot_get(&s->store->fs, get_u32(&in), &snapshot))
+            buf_printf(&names, "%s%.*s", names.n ? " " : "", (int)snapshot.name.n, (const char *)snapshot.name.p);
+    if (names.n) STATUS_PRINT(out, last_day_in_the_way, "%s", (const char *)names.p);
+    buf_free(&names);
+}
+
 /* ---- once a second ---- */
 
 void kv__snapshots_tick(struct kv_server *s)
@@ -226,8 +297,12 @@ void kv__snapshots_tick(struct kv_server *s)
     int64_t wall = clock_wall(s->clock);
     note_sweep(s); /* A follower may lead before the space is back. */
     kv__expendable_count(s->expiry->expendable);
-    if (!s->leading || clock_now(s->clock) - s->expiry->surveyed_at > FRESH_NS) drop_survey(s);
-    if (!s->leading) return;
+    if (!s->leading || clock_now(s->clock) - s->expiry->surveyed_at > REPORT_NS) drop_survey(s);
+    if (!s->leading) {
+        buf_clear(&s->expiry->in_the_way);
+        return;
+    }
+    review_last_day(s);
     /* A log that has met a full disk reports its space again only after its next attempt to write. */
     if (kv__place_balance(s->place).keeps_snapshots) s->expiry->doubted_at = clock_now(s->clock);
     bool is_short = s->store->fs.last.id && kv__space_available(s) < node_room_step(s->node);
@@ -254,5 +329,6 @@ void kv__snapshots_free(struct kv_server *s)
 {
     drop_survey(s);
     kv__expendable_free(s->expiry->expendable);
+    buf_free(&s->expiry->in_the_way);
     free(s->expiry);
 }

@@ -1,7 +1,9 @@
 /* snapshots.h - the leader's part in named snapshots.
  *
  * The leader runs the schedule. When a permitted change lacks disk space, it finds the oldest scheduled snapshots that
- * together free enough for that change, and deletes those. If there are none, it deletes nothing. */
+ * together free enough for that change, and deletes those. If there are none, it deletes nothing. It spares the
+ * snapshot that keeps a day of history (kv/store/snapshots/last_day.h), and its status says when writes fail for that.
+ */
 #ifndef QFS_KV_SERVER_SNAPSHOTS_H
 #define QFS_KV_SERVER_SNAPSHOTS_H
 
@@ -11,6 +13,7 @@ struct kv_server;
 
 void kv__snapshots_init(struct kv_server *s);
 void kv__snapshots_tick(struct kv_server *s);
+void kv__snapshots_status(struct kv_server *s, struct buf *out); /* on the leader */
 void kv__snapshots_free(struct kv_server *s);
 struct kv__expendable_count kv__snapshots_expendable(const struct kv_server *s);
 struct fs_tally kv__snapshots_expendable_data(void *server); /* see kv__expendable_data() */

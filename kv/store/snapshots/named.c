@@ -6,6 +6,7 @@
 #include "fs/snapshots/omitted.h"
 #include "kv/proto/first_schedule.h"
 #include "kv/store/snapshots/holds.h"
+#include "kv/store/snapshots/last_day.h"
 #include "kv/store/snapshots/last_whole.h"
 #include "kv/store/leases/silent.h"
 #include "kv/store/snapshots/schedule.h"
@@ -18,12 +19,14 @@
 
 static const uint8_t SCHEDULE_KEY[] = {ROW_SCHEDULE};
 
+enum stored_choice { CHOSE_DEFAULT, CHOSE_KEEP, CHOSE_DELETE };
+
 struct schedule_row {
     struct kv_schedule schedule;
     uint64_t slot[KV_SNAPSHOT_KINDS];
     uint64_t expired;
     int64_t expired_at;
-    enum kv_when_full when_full;
+    enum stored_choice when_full;
 };
 
 static struct schedule_row load_row(const struct omap *map)
@@ -283,19 +286,22 @@ static int set_schedule(struct kv__store *st, struct slice encoded)
 static int set_when_full(struct kv__store *st, uint32_t when_full)
 {
     struct schedule_row row = load_row(st->map);
-    if (when_full > KV_WHEN_FULL_KEEP) return -EINVAL;
-    row.when_full = when_full;
+    const bool keeps_day = st->level >= LEVEL_0_14;
+    if (when_full > (keeps_day ? KV_WHEN_FULL_KEEP_DAY : KV_WHEN_FULL_KEEP)) return -EINVAL;
+    row.when_full = when_full == KV_WHEN_FULL_KEEP ? CHOSE_KEEP : CHOSE_DEFAULT;
+    if (when_full == KV_WHEN_FULL_DELETE && keeps_day) row.when_full = CHOSE_DELETE;
     save_row(st->map, &row);
     return 0;
 }
 
 enum kv_when_full kv__named_when_full(const struct kv__store *st)
 {
-    return st->site == KV_SITE_PRIMARY ? load_row(st->map).when_full : KV_WHEN_FULL_KEEP;
+    const enum stored_choice choice = st->site == KV_SITE_PRIMARY ? load_row(st->map).when_full : CHOSE_KEEP;
+    if (choice == CHOSE_KEEP) return KV_WHEN_FULL_KEEP;
+    return choice == CHOSE_DEFAULT && st->level >= LEVEL_0_14 ? KV_WHEN_FULL_KEEP_DAY : KV_WHEN_FULL_DELETE;
 }
 
-/* Such a snapshot may always go, so that an absent standby cannot fill its source. */
-static bool is_kept_only_for_standby(const struct kv__store *st, const struct fs_snapshot *snapshot)
+bool kv__named_only_for_standby(const struct kv__store *st, const struct fs_snapshot *snapshot)
 {
     if (st->site != KV_SITE_PRIMARY || snapshot->kind >= KV_SNAPSHOT_KINDS || !kv__standby_needs(st, snapshot->id))
         return false;
@@ -309,7 +315,7 @@ bool kv__named_expirable(const struct kv__store *st, const struct fs_snapshot *s
     if (snapshot->volume) return false;
     if (snapshot->kind == KV_SNAPSHOT_HIDDEN) return st->site == KV_SITE_PRIMARY || !kv__site_holds(st, snapshot->id);
     if (snapshot->id <= kv__site_past(st).kept_through) return false;
-    if (kv__named_when_full(st) == KV_WHEN_FULL_KEEP && !is_kept_only_for_standby(st, snapshot)) return false;
+    if (kv__named_when_full(st) == KV_WHEN_FULL_KEEP && !kv__named_only_for_standby(st, snapshot)) return false;
     return snapshot->kind != KV_SNAPSHOT_MANUAL && !kv__is_held(st->map, snapshot->id);
 }
 
@@ -326,6 +332,8 @@ static void expire(struct kv__store *st, uint64_t id)
     struct schedule_row row = load_row(st->map);
     struct fs_snapshot snapshot;
     if (!fs_snapshot_get(&st->fs, id, &snapshot) || !kv__named_expirable(st, &snapshot)) return;
+    if (snapshot.id == kv__last_day_snapshot(st, st->wall))
+        return; /* An earlier entry may have deleted an older one. */
     kv__named_delete(st, snapshot.id);
     row.expired++;
     row.expired_at = st->wall;

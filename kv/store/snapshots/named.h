@@ -6,7 +6,8 @@
  *
  *   key    value
  *   X      the schedule; for each scheduled kind, the u64 start of its last slot; u64 expired; i64 expired_at;
- *          u8 KV_WHEN_FULL_KEEP if that is set */
+ *          u8 1 for KV_WHEN_FULL_KEEP, or from LEVEL_0_14 u8 2 for KV_WHEN_FULL_DELETE; without it, the level decides
+ */
 #ifndef QFS_KV_STORE_NAMED_H
 #define QFS_KV_STORE_NAMED_H
 
@@ -19,8 +20,11 @@ struct kv__result;
 int kv__named_exec(struct kv__store *st, const struct kv_op *op, uint64_t index, struct kv_reply *reply);
 /* Returns whether a SNAPSHOT_DUE with this time, in seconds since 1970, has work to do. */
 bool kv__named_due(const struct kv__store *st, uint64_t now_s);
-/* Returns whether a snapshot may be deleted because the disks are full. */
+/* Returns whether a snapshot may be deleted because the disks are full, unless it is that of last_day.h. */
 bool kv__named_expirable(const struct kv__store *st, const struct fs_snapshot *snapshot);
+/* Returns whether the schedule would have deleted the snapshot but for a standby. It may then always go, so that an
+ * absent standby cannot fill its source. */
+bool kv__named_only_for_standby(const struct kv__store *st, const struct fs_snapshot *snapshot);
 /* Returns whether a cluster's snapshot outlasts full disks even when no session holds it and no standby needs it. */
 bool kv__named_protected(const struct kv__store *st, const struct fs_snapshot *snapshot);
 /* Ends the session's holds, and deletes the snapshots that have outlived their schedule because of them. */

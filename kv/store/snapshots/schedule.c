@@ -9,7 +9,7 @@
 enum { MINUTE_S = 60, HOUR_S = 60 * MINUTE_S, DAY_S = 24 * HOUR_S, WEEK_S = 7 * DAY_S };
 #define MONDAY_OFFSET_S ((uint64_t)3 * DAY_S) /* 1970 began on a Thursday. */
 
-static uint64_t period_of(const struct kv_schedule *schedule, unsigned kind)
+uint64_t kv__period_of(const struct kv_schedule *schedule, unsigned kind)
 {
     const uint64_t periods[KV_SNAPSHOT_KINDS] = {0, HOUR_S, DAY_S, WEEK_S, schedule->every_s};
     check(kind < KV_SNAPSHOT_KINDS && periods[kind]);
@@ -18,7 +18,7 @@ static uint64_t period_of(const struct kv_schedule *schedule, unsigned kind)
 
 static uint64_t time_in_slot(const struct kv_schedule *schedule, unsigned kind, uint64_t now_s)
 {
-    return (now_s + (kind == KV_SNAPSHOT_WEEKLY ? MONDAY_OFFSET_S : 0)) % period_of(schedule, kind);
+    return (now_s + (kind == KV_SNAPSHOT_WEEKLY ? MONDAY_OFFSET_S : 0)) % kv__period_of(schedule, kind);
 }
 
 uint64_t kv__slot_start(const struct kv_schedule *schedule, unsigned kind, uint64_t now_s)
@@ -28,7 +28,7 @@ uint64_t kv__slot_start(const struct kv_schedule *schedule, unsigned kind, uint6
 
 uint64_t kv__slot_end(const struct kv_schedule *schedule, unsigned kind, uint64_t now_s)
 {
-    return now_s + period_of(schedule, kind) - time_in_slot(schedule, kind, now_s);
+    return now_s + kv__period_of(schedule, kind) - time_in_slot(schedule, kind, now_s);
 }
 
 struct slice kv__snapshot_name(const char *word, uint64_t time_s, char name[KV__NAME_BYTES])

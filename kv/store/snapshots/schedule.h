@@ -9,7 +9,8 @@
 
 enum { KV__NAME_BYTES = 80 };
 
-/* These return the bounds of the slot that contains `now_s`. The kind must be scheduled. */
+/* These return the length and the bounds of the slot that contains `now_s`. The kind must be scheduled. */
+uint64_t kv__period_of(const struct kv_schedule *schedule, unsigned kind);
 uint64_t kv__slot_start(const struct kv_schedule *schedule, unsigned kind, uint64_t now_s);
 uint64_t kv__slot_end(const struct kv_schedule *schedule, unsigned kind, uint64_t now_s);
 
