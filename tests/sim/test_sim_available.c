@@ -255,9 +255,11 @@ static void remove_oldest(void)
     w.live &= w.live - 1;
 }
 
+/* Without a day of history, all of df's figure can be used. */
 static void schedule(uint32_t every_s, uint32_t keep)
 {
     struct buf data = {0};
+    run((struct kv_op){.code = KV_WHEN_FULL_SET, .mode = KV_WHEN_FULL_DELETE});
     kv_schedule_encode(&(struct kv_schedule){.every_s = every_s, .keep = {[KV_SNAPSHOT_EVERY] = keep}}, &data);
     run((struct kv_op){.code = KV_SNAPSHOT_SCHEDULE, .data = buf_slice(&data)});
     buf_free(&data);

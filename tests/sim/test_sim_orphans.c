@@ -258,6 +258,7 @@ static void a_cleaner_passes_a_write_that_waits_for_space(void **state)
         struct kv_op unlink = {.code = KV_UNLINK, .ino = FS_ROOT_INO, .name = slice_str("old")};
         start(variant & 1);
         store("old", 80);
+        assert_int_equal(rig_call(&rig.kv, (struct kv_op){.code = KV_WHEN_FULL_SET, .mode = KV_WHEN_FULL_DELETE}), 0);
         kv_schedule_encode(&(struct kv_schedule){.every_s = 3600, .keep = {[KV_SNAPSHOT_EVERY] = 2}}, &schedule);
         assert_int_equal(rig_call(&rig.kv, (struct kv_op){.code = KV_SNAPSHOT_SCHEDULE, .data = buf_slice(&schedule)}),
                          0);

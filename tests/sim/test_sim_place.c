@@ -603,6 +603,7 @@ static bool has_snapshots(void) { return snapshots() > 1; }
 static void schedule_snapshots(uint32_t keep)
 {
     struct buf data = {0};
+    REQUIRE(ask((struct kv_op){.code = KV_WHEN_FULL_SET, .mode = KV_WHEN_FULL_DELETE}) == 0);
     kv_schedule_encode(&(struct kv_schedule){.every_s = 60, .keep = {[KV_SNAPSHOT_EVERY] = keep}}, &data);
     REQUIRE(ask((struct kv_op){.code = KV_SNAPSHOT_SCHEDULE, .data = buf_slice(&data)}) == 0);
     buf_free(&data);

@@ -414,6 +414,7 @@ static uint64_t write_coded_film(void)
 static void schedule_snapshots(void)
 {
     struct buf schedule = {0};
+    run((struct kv_op){.code = KV_WHEN_FULL_SET, .mode = KV_WHEN_FULL_DELETE});
     kv_schedule_encode(&(struct kv_schedule){.every_s = 60, .keep = {[KV_SNAPSHOT_EVERY] = 100}}, &schedule);
     run((struct kv_op){.code = KV_SNAPSHOT_SCHEDULE, .data = buf_slice(&schedule)});
     buf_free(&schedule);

@@ -121,6 +121,7 @@ static bool exists(const struct rig *rig, uint32_t id)
 static uint32_t schedule(struct rig *rig, struct kv_schedule schedule)
 {
     struct buf encoded = {0};
+    assert_int_equal(rig_call(&rig->kv, (struct kv_op){.code = KV_WHEN_FULL_SET, .mode = KV_WHEN_FULL_DELETE}), 0);
     kv_schedule_encode(&schedule, &encoded);
     assert_int_equal(rig_call(&rig->kv, (struct kv_op){.code = KV_SNAPSHOT_SCHEDULE, .data = buf_slice(&encoded)}), 0);
     buf_free(&encoded);

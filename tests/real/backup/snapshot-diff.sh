@@ -45,4 +45,5 @@ say "--when-full and the schedule leave each other alone"
 expect 0 "weekly 4 --when-full keep$" q snapshot schedule --when-full keep
 expect 0 "^schedule: --daily 3 --when-full keep$" q snapshot schedule --daily 3
 expect 0 '"when_full": "keep"' q snapshot list --json
-expect 0 "^schedule: --daily 3$" q snapshot schedule --when-full delete
+expect 0 "^schedule: --daily 3 --when-full delete$" q snapshot schedule --when-full delete
+expect 0 "^schedule: --daily 3$" q snapshot schedule --when-full keep-day

@@ -54,7 +54,7 @@ follow "snapshot schedule"
 until_ok 30 refute has_remedy snapshots-at-risk ""
 (($(free "$M") < before - 25)) || die "df still shows $(free "$M") of $before MiB"
 has_scheduled
-q snapshot schedule --when-full delete
+q snapshot schedule --when-full delete # The rest needs the only snapshot to go.
 
 say "in the recommended volume, a recorder costs no snapshot"
 advises snapshots-at-risk "--no-snapshots"

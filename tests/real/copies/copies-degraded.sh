@@ -10,7 +10,7 @@ q copies auto -C "$C"
 q transfer 1 -C "$C"
 put_files old 6
 placed 2
-q snapshot schedule -C "$C" --every 2s --keep 1000
+q snapshot schedule -C "$C" --every 2s --keep 1000 --when-full delete
 until_ok 30 compgen -G "$M/.snapshots/*/old/6"
 rm -r "$M/old"
 

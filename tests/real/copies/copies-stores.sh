@@ -80,7 +80,7 @@ q kv -C "$C" put large "@$WORK/large"
 q kv -C "$C" delete large
 put_values 1 12
 until_ok 60 store_has 10000
-q snapshot schedule -C "$C" --every 1s --keep 1000 >/dev/null
+q snapshot schedule -C "$C" --every 1s --keep 1000 --when-full delete >/dev/null
 has_snapshot() { q snapshot list -C "$C" | grep -q ^every-; }
 until_ok 30 has_snapshot
 for i in 1 2; do q kv -C "$C" delete "v$i"; done

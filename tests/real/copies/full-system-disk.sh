@@ -9,7 +9,7 @@ make_cluster "$machine" "$machine" "$machine"
 "$TOP/tests/real/lib/corpus.py" text
 head -c 40M /dev/urandom >original
 cp original "$M/deleted"
-q snapshot schedule -C "$C" --every 30m --keep 9 >/dev/null
+q snapshot schedule -C "$C" --every 30m --keep 9 --when-full delete >/dev/null
 in_snapshot() { cat "$M"/.snapshots/*/deleted 2>/dev/null | cmp -n 40M - original; }
 until_ok 30 in_snapshot
 rm "$M/deleted"

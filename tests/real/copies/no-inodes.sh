@@ -9,7 +9,7 @@ make_cluster --by-hand node,size=100M node,size=100M node,size=100M
 mount -o remount,nr_inodes=1000 "$D/n2"
 head -c 8M /dev/urandom >original
 cp original "$M/deleted"
-q snapshot schedule -C "$C" --every 30m --keep 9 >/dev/null
+q snapshot schedule -C "$C" --every 30m --keep 9 --when-full delete >/dev/null
 in_snapshot() { cat "$M"/.snapshots/*/deleted 2>/dev/null | cmp -n 8M - original; }
 until_ok 30 in_snapshot
 rm "$M/deleted"

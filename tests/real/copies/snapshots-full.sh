@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # limit: 300
-# On full disks, scheduled snapshots are deleted before writes fail. Manual ones stay, and the error points to them.
+# With --when-full delete, scheduled snapshots go before writes fail. Manual ones stay, and the error points to them.
 # shellcheck source=tests/real/lib/lib.sh
 . "$TOP/tests/real/lib/lib.sh"
 # shellcheck source=tests/real/lib/remedy.sh
@@ -17,7 +17,7 @@ put() { for i in $(seq "$1"); do q kv put "k$i" "@$WORK/value" --timeout 90s || 
 has_scheduled() { q snapshot list | grep -q '^daily-'; }
 
 put 25
-q snapshot schedule --daily 1
+q snapshot schedule --daily 1 --when-full delete
 until_ok 30 has_scheduled
 put 25 || die "a write failed although a scheduled snapshot could have been deleted"
 refute has_scheduled

@@ -27,7 +27,7 @@ expect 2 'only to rewrite' q compression off --dry-run -C "$C"
 expect 1 'cannot find /missing' rewrite "$M/missing"
 
 say "it stops before a scheduled snapshot would be deleted"
-q snapshot schedule -C "$C" --every 1h --keep 5
+q snapshot schedule -C "$C" --every 1h --keep 5 --when-full delete
 until_ok 30 sh -c "ls $M/.snapshots/every*/logs"
 snapshot=$(basename "$M"/.snapshots/every*)
 expect 1 'a snapshot cannot be rewritten' rewrite "$M/.snapshots/$snapshot/logs"

@@ -15,7 +15,7 @@ make_homes
 cd "$M"
 has_snapshot_of() { cat .snapshots/*/"$1" 2>/dev/null | grep -qx "$2"; }
 echo thesis | ann tee ann/thesis
-q snapshot schedule -C "$C" --every 1s --keep 999
+q snapshot schedule -C "$C" --every 1s --keep 999 --when-full delete
 until_ok 30 has_snapshot_of ann/thesis thesis
 rm ann/thesis
 quota set --default --size 40M
@@ -31,7 +31,7 @@ grep 'quota exceeded' "$WORK/error"
 ((versions > 3)) || die "the limit has applied to a nearly empty cluster"
 has_snapshot_of ann/thesis thesis
 fill ann ann/notes 1
-q snapshot schedule -C "$C" --every 1h --keep 999
+q snapshot schedule -C "$C" --every 1h --keep 999 --when-full delete
 
 say "du, quota and the warnings name the cause"
 retained=$(listed user $BOB retained_bytes)

@@ -103,8 +103,11 @@ int laws_set_schedule(struct laws *w, struct kv_schedule schedule)
     return err;
 }
 
+/* A day of history would hide a needless deletion, so a third of the random runs do without it too. */
 void laws_schedule_snapshots(struct laws *w)
 {
+    if (!w->is_random || w->cluster->opt.seed % 3 == 2)
+        check(laws_call(w, (struct kv_op){.code = KV_WHEN_FULL_SET, .mode = KV_WHEN_FULL_DELETE}) == 0);
     check(laws_set_schedule(w, (struct kv_schedule){.every_s = 10, .keep = {[KV_SNAPSHOT_EVERY] = 20}}) == 0);
 }
 
