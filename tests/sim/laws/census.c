@@ -357,6 +357,12 @@ static void note_scrub(struct laws *w, struct laws_machine *m)
     if (!log_scrub_record(m->server->node->log)->last.unrepaired) laws_check_clean_scrub(w, m);
 }
 
+static bool is_on_failed_store(const struct laws_machine *m, const struct laws_copy *copy)
+{
+    const struct piece *p = m->server->node && copy->state == COPY_INTACT ? piece_at(m, copy->part, 0) : NULL;
+    return p && segment_of(m, p)->store && !segment_of(m, p)->store->trusted;
+}
+
 static void count_file(struct laws *w, struct laws_file *f)
 {
     const struct laws_machine *dropper = NULL;
@@ -382,6 +388,8 @@ static void count_file(struct laws *w, struct laws_file *f)
     }
     w->has_coded |= all && !(all & LAWS_WHOLE);
     if (dropper) laws_check_drop(w, f, dropper);
+    laws_each_machine(m, w) laws_copy_on(f, m)->on_failed_store =
+        m->half_broken && is_on_failed_store(m, laws_copy_on(f, m));
 }
 
 void laws_note_space(struct laws *w)

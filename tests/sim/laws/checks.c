@@ -257,7 +257,8 @@ void laws_check_drop(struct laws *w, struct laws_file *f, const struct laws_mach
     unsigned storage = 0; /* The operator may not have seen a status since a removal lowered the target. */
     laws_each_machine(other, w) storage += other->member && !other->server->witness;
     unsigned needed = (unsigned)min_u64(laws_recent_target(w), storage);
-    if (laws_now(w) < m->full_until)
+    const bool frees_space = !m->half_broken || !laws_copy_on(f, m)->on_failed_store;
+    if (laws_now(w) < m->full_until && frees_space)
         needed = (unsigned)min_u64(
             needed, laws_copies(w) && laws_now(w) >= w->min_one_until ? laws_copies(w)->settings.min : 1);
     needed = laws_target_of(w, f, needed);

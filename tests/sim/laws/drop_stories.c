@@ -1,4 +1,4 @@
-/* drop_stories.c - stories in which copies are silently damaged before others are dropped. None runs a scrub. */
+/* drop_stories.c - stories in which copies are silently damaged before others are dropped. None scrubs before that. */
 #include <stdlib.h>
 
 #include "raft/data/data_priv.h"
@@ -189,6 +189,68 @@ static void failed_disk_stays_until_the_others_are_read(uint64_t seed)
     remove_store(w);
 }
 
+/* Each member has a copy or column of every film and file, so nobody can take over from the first. */
+static struct laws *begin_without_spare_member(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, seed % 2 ? "100" : "10w", 2, 3 * MIB);
+    if (seed % 2) REQUIRE(w, laws_call(w, kv_op_parity_set((struct kv_parity){.on = true, .columns = 2})) == 0);
+    laws_sleep(w, SETTLE_MS);
+    REQUIRE(w, w->has_coded == seed % 2);
+    w->may_be_full = true;
+    return w;
+}
+
+static void shortage_drops_nothing_from_a_failed_disk(uint64_t seed)
+{
+    struct laws *w = begin_without_spare_member(seed);
+    REQUIRE(w, laws_try_failed_disk(w, story_machine(w, 1)));
+    story_end(w);
+}
+
+/* New data fills the system disk again and again. Each time that has been dropped, it has space for old data. */
+static void failed_disk_is_not_emptied_through_the_system_disk(uint64_t seed)
+{
+    struct laws *w = begin_without_spare_member(seed);
+    struct laws_machine *m = story_machine(w, 1);
+    sim_disk_occupy(m->server->disk, 0);
+    sim_disk_capacity(m->server->disk, 40 * LAWS_SEGMENT);
+    m->small = true;
+    story_strike(w, 1, FAULT_STORE_READ_ONLY);
+    REQUIRE(w, laws_notice_failed_disk(w, m));
+    laws_sleep(w, LAWS_NOTICE_MS);
+    bool was_there[LAWS_FILES_MAX] = {0};
+    unsigned count = 0;
+    laws_each_file(f, w) count += was_there[f->number] = laws_copy_on(f, m)->on_failed_store;
+    REQUIRE(w, count > w->nfiles / 2);
+    for (unsigned i = 0; i < 3; i++, laws_sleep(w, LAWS_NOTICE_MS)) {
+        story_write(w, MIB / 2);
+        story_leave_free(w, 1, 4 * LAWS_SEGMENT);
+        laws_sleep(w, LAWS_NOTICE_MS);
+        REQUIRE(w, laws_now(w) < m->full_until);
+        sim_disk_occupy(m->server->disk, 0);
+    }
+    laws_each_file(f, w) if (was_there[f->number]) require_intact(w, f, 2);
+    laws_switch_off(w, story_machine(w, 2));
+    laws_try_reads(w);
+    laws_free(w);
+}
+
+/* ---- silent members ---- */
+
+static void silent_member_stays_for_the_only_good_copy(uint64_t seed)
+{
+    static const char *const layouts[] = {"00w", "000", "000", "000", "0000"};
+    static const uint32_t copies[] = {2, KV_COPIES_ALL, 2, 2, 3};
+    struct laws *w = story_begin(seed, layouts[seed % 5], copies[seed % 5], 2 * MIB);
+    if (seed % 5 == 3) REQUIRE(w, laws_call(w, kv_op_parity_set((struct kv_parity){.on = true, .columns = 2})) == 0);
+    laws_sleep(w, SETTLE_MS);
+    REQUIRE(w, laws_try_silent_removal(w, story_machine(w, 2)));
+    REQUIRE(w, strstr(w->command.problem.text, "Start it and repeat the command"));
+    laws_require_success(w, (struct change_intent){CHANGE_REMOVE, .leaves = 2});
+    laws_read_everything(w);
+    laws_free(w);
+}
+
 /* ---- copies that return after they were replaced ---- */
 
 /* The cluster keeps two copies, and its third member is about to be absent. */
@@ -330,6 +392,29 @@ static void return_only_to_leave(uint64_t seed)
     delay_reads(story_machine(w, 2)->server, 200);
     laws_switch_on(w, story_machine(w, 3));
     remove_third_member(w, 2);
+}
+
+/* No band counts on the member any more. */
+static void replaced_member_stays_for_the_only_good_copy(uint64_t seed)
+{
+    struct laws *w = replace_stopped_member(seed);
+    struct laws_file *victim = NULL;
+    struct laws_block b[2];
+    laws_each_file(f, w)
+    {
+        bool fits = laws_copy_on(f, story_machine(w, 3))->state == COPY_INTACT;
+        for (unsigned i = 0; i < 2; i++)
+            fits &= laws_locate(&w->machines[i], f, f->range.n / 2, &b[i]) && !b[i].replayed;
+        if (fits) victim = f;
+    }
+    REQUIRE(w, victim);
+    for (unsigned i = 0; i < 2; i++) story_corrupt(w, &w->machines[i], victim);
+    REQUIRE(w, laws_run_command(w, (struct change_intent){CHANGE_REMOVE, .leaves = 3}) == EXIT_FAILED);
+    laws_switch_on(w, story_machine(w, 3));
+    laws_sleep(w, SETTLE_MS);
+    laws_require_success(w, (struct change_intent){CHANGE_REMOVE, .leaves = 3});
+    laws_read_everything(w);
+    laws_free(w);
 }
 
 static void return_to_a_drain(uint64_t seed)
@@ -599,5 +684,9 @@ const struct story drop_stories[] = {
     {STORY(old_receipts_allow_no_drop)},
     {STORY(failed_repair_gives_no_receipt)},
     {STORY(disk_dies_while_the_log_has_an_earlier_copy)},
+    {STORY(shortage_drops_nothing_from_a_failed_disk)},
+    {STORY(failed_disk_is_not_emptied_through_the_system_disk)},
+    {STORY(silent_member_stays_for_the_only_good_copy)},
+    {STORY(replaced_member_stays_for_the_only_good_copy)},
     {0},
 };

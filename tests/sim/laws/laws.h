@@ -67,11 +67,12 @@ struct laws_copy {
     uint64_t location;      /* a hash of where it was when it was last read */
     uint64_t excused_until; /* The cluster may count it until then, because it cannot know better. */
     uint64_t damaged_at;
-    uint64_t needed_at; /* when it was last assigned or out of reach; the others must be read later, before it goes */
-    bool committed;     /* Its node knows that. Otherwise a checkpoint from the leader may replace the entry. */
-    bool counted;       /* by the leader, when the last scrub began */
-    bool dropped;       /* It was intact until its node dropped it, and is still absent. */
-    bool surplus;       /* Its band had settled on other members when the removal of its machine began. */
+    uint64_t needed_at;   /* when it was last assigned or out of reach; the others must be read later, before it goes */
+    bool committed;       /* Its node knows that. Otherwise a checkpoint from the leader may replace the entry. */
+    bool counted;         /* by the leader, when the last scrub began */
+    bool dropped;         /* It was intact until its node dropped it, and is still absent. */
+    bool on_failed_store; /* and its node knew that, at the last census */
+    bool surplus;         /* Its band had settled on other members when the removal of its machine began. */
 };
 
 /* One extent of a present file, which is all of the file until it is changed. Clones share one record. */
@@ -359,7 +360,7 @@ bool laws_draw_command(struct laws *w, struct change_intent *out); /* and prepar
 /* Returns the command that removes a store, unless `removed` is "". With `adds`, it mounts a new disk for it to add. */
 struct change_intent laws_disk_command(struct laws_machine *m, const char *removed, bool adds);
 int laws_set_schedule(struct laws *w, struct kv_schedule schedule);
-void laws_schedule_snapshots(struct laws *w);
+void laws_schedule_snapshots(struct laws *w); /* Stories then let a shortage delete them all. */
 void laws_set_copies(struct laws *w);
 void laws_set_parity(struct laws *w);
 void laws_scrub(struct laws *w);
@@ -379,6 +380,14 @@ void laws_try_command(struct laws *w);
 unsigned laws_safe_commands(void); /* that laws_try_command() has run, in all runs */
 void laws_require_problem(struct laws *w, enum law law, enum problem_code code, const struct laws_machine *m);
 void laws_check_unfinished(struct laws *w);
+
+/* ---- readable.c: a trial needs a sound cluster, and returns whether its situation arose ---- */
+
+bool laws_notice_failed_disk(struct laws *w, const struct laws_machine *m); /* It writes until health reports one. */
+/* The member's only store becomes read-only, and its system disk full. */
+bool laws_try_failed_disk(struct laws *w, struct laws_machine *m);
+/* The member is off and has the only good copy of a file, when an unforced command is to remove it. */
+bool laws_try_silent_removal(struct laws *w, struct laws_machine *silent);
 
 /* ---- reinstall.c ---- */
 

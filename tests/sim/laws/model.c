@@ -7,6 +7,8 @@
 
 #include "base/format.h"
 #include "kv/store/snapshots/last_whole.h"
+#include "kv/store/snapshots/named.h"
+#include "kv/store/standbys/site.h"
 #include "sim/check/check_log.h"
 #include "sim/codec.h"
 
@@ -198,6 +200,7 @@ static void apply(struct laws_model *m, const struct kv_op *op, const struct kv_
         edit(m, op->ino2, op->off2, slice_sub(source, op->off, min_u64(op->len, source.n - op->off)), false);
     if (op->code == KV_SNAPSHOT_CREATE && op->name.n) omap_put(m->manual, op->name, none);
     if (op->code == KV_SNAPSHOT_DELETE) omap_del(m->manual, op->name);
+    if (op->code == KV_WHEN_FULL_SET) m->keeps_no_history = op->mode == KV_WHEN_FULL_DELETE;
     m->volume_snapshots -= op->code == KV_VSNAP_DELETE;
 }
 
@@ -212,10 +215,30 @@ static void add_snapshots(struct laws_model *m, const struct kv_op *op)
         m->trees[id] = omap_snapshot(m->trees[0]);
         m->names[id] = omap_snapshot(m->names[0]);
         m->volume_of[id] = op->code == KV_VSNAP_TAKE ? op->ino : due.volume;
+        if (op->code == KV_SNAPSHOT_DUE && fs_snapshot_get(&m->store->fs, id, &due) && due.kind < KV_SNAPSHOT_KINDS)
+            m->scheduled_at[id] = due.time;
         if (!m->volume_of[id]) continue;
         move(m, id, laws_model_volume(m, m->volume_of[id]).text, NULL);
         m->volume_snapshots++;
     }
+}
+
+static bool is_a_day_old(const struct laws_model *m, uint32_t id)
+{
+    return m->store->wall - m->scheduled_at[id] >= (int64_t)(NS_PER_S * 24 * 3600);
+}
+
+/* A snapshot that is a day old may go for space if a newer one is that old too, and a younger one if an older one
+ * stays. An absent standby must not fill its source, so its snapshot is exempt. */
+static void check_history(struct laws_model *m, const struct kv_op *op)
+{
+    const uint64_t before = m->expired;
+    const uint32_t id = (uint32_t)op->off2;
+    if (op->code != KV_SNAPSHOT_DUE || (m->expired = kv__named_summary(m->store).expired) == before || !id) return;
+    if (m->keeps_no_history || !m->scheduled_at[id] || kv__standby_needs(m->store, id)) return;
+    for (struct fs_snapshot s = {0}; fs_snapshot_next(&m->store->fs, s.id, &s);)
+        if (m->scheduled_at[s.id] && (is_a_day_old(m, id) ? s.id > id && is_a_day_old(m, s.id) : s.id < id)) return;
+    sim_fail(m->cluster, "law 2: snapshot %u kept a day of history, but was deleted for space", id);
 }
 
 /* The schedules of volumes keep more snapshots than a run can take. */
@@ -250,6 +273,7 @@ static void on_outcome(void *model, uint32_t pos, enum kv__outcome what, enum kv
     struct slice last;
     if (kv_op_decode(record->op, &op)) return;
     add_snapshots(m, &op);
+    check_history(m, &op);
     m->has_moved |= kv_is_rewrite(op.code) || kv_kind_of(op.code) == KV_KIND_FILE_CHANGE || laws_model_covers(op.name);
     m->has_moved |= op.code == KV_MOVE;
     if (what != KV__ANSWER || reply->status < 0 || !record->session) return;
@@ -287,8 +311,8 @@ struct buf laws_model_extents(const struct laws_model *m, uint64_t ino)
 struct laws_model *laws_model_new(struct sim_cluster *c)
 {
     struct laws_model *m = xmalloc(sizeof *m);
-    *m = (struct laws_model){c,          {omap_new()}, {omap_new()}, {0},        omap_new(),
-                             omap_new(), omap_new(),   omap_new(),   omap_new(), .has_moved = true};
+    *m = (struct laws_model){c,          {omap_new()}, {omap_new()},     {0}, {0}, omap_new(), omap_new(), omap_new(),
+                             omap_new(), omap_new(),   .has_moved = true};
     m->store = kv__store_new(&(struct kv__store_cb){.arg = m, .outcome = on_outcome});
     return m;
 }

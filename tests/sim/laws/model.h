@@ -17,19 +17,22 @@
 
 struct laws_model {
     struct sim_cluster *cluster;
-    /* These three are indexed by snapshot id, and 0 is the present. */
-    struct omap *trees[LAWS_SNAPSHOTS_MAX]; /* path to contents */
-    struct omap *names[LAWS_SNAPSHOTS_MAX]; /* inode number to path */
-    uint64_t volume_of[LAWS_SNAPSHOTS_MAX]; /* 0: the tree is whole */
-    struct omap *volumes;                   /* inode number to name */
-    struct omap *unnamed;                   /* inode number to contents */
-    struct omap *manual;                    /* the names of the cluster's snapshots that only the client may delete */
-    struct omap *changes;                   /* the hashes of those that have taken effect */
-    struct omap *sessions;                  /* id to the number of its last change */
-    struct kv__store *store;                /* gives the replies, and the locations of the data */
-    uint64_t index;                         /* the last entry */
-    uint32_t volume_snapshots;              /* those that no client has deleted */
-    bool has_moved;                         /* Some file's extents may have changed. The census resets it. */
+    /* These four are indexed by snapshot id, and 0 is the present. */
+    struct omap *trees[LAWS_SNAPSHOTS_MAX];   /* path to contents */
+    struct omap *names[LAWS_SNAPSHOTS_MAX];   /* inode number to path */
+    uint64_t volume_of[LAWS_SNAPSHOTS_MAX];   /* 0: the tree is whole */
+    int64_t scheduled_at[LAWS_SNAPSHOTS_MAX]; /* 0: The cluster's schedule has not taken it. */
+    struct omap *volumes;                     /* inode number to name */
+    struct omap *unnamed;                     /* inode number to contents */
+    struct omap *manual;                      /* the names of the cluster's snapshots that only the client may delete */
+    struct omap *changes;                     /* the hashes of those that have taken effect */
+    struct omap *sessions;                    /* id to the number of its last change */
+    struct kv__store *store;                  /* gives the replies, and the locations of the data */
+    uint64_t index;                           /* the last entry */
+    uint32_t volume_snapshots;                /* those that no client has deleted */
+    uint64_t expired;                         /* snapshots that were deleted for space */
+    bool keeps_no_history;                    /* A client has allowed that for all scheduled ones. */
+    bool has_moved;                           /* Some file's extents may have changed. The census resets it. */
 };
 
 struct laws_text {

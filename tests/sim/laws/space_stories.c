@@ -12,14 +12,6 @@ static struct sim_disk *disk_of(struct laws *w, unsigned id) { return story_mach
 
 static struct log *log_of(struct laws *w, unsigned id) { return node_log(story_machine(w, id)->server->node); }
 
-/* The disk is as small as if it had never had more free space, so no other program is involved. */
-static void shrink(struct laws *w, unsigned id, uint64_t free_bytes)
-{
-    sim_disk_occupy(disk_of(w, id), 0);
-    sim_disk_capacity(disk_of(w, id), sim_disk_used(disk_of(w, id)) + story_beyond_cushion(w, id, free_bytes));
-    story_machine(w, id)->small = w->may_be_full = true;
-}
-
 /* Small entries use up the spare segments of a full member. */
 static void use_up_log(struct laws *w, unsigned id)
 {
@@ -207,7 +199,7 @@ static void writes_fail_only_when_health_says_so(uint64_t seed)
 {
     struct laws *w = story_begin(seed, "00w", 2, MIB);
     bool wrote_beyond_df = false;
-    for (unsigned id = 1; id <= 2; id++) shrink(w, id, 28 * LAWS_SEGMENT);
+    for (unsigned id = 1; id <= 2; id++) story_shrink(w, id, 28 * LAWS_SEGMENT);
     laws_sleep(w, LAWS_NOTICE_MS);
     for (bool warned = false; laws_write(w, FILE_BYTES) == 0; laws_sleep(w, 3000)) {
         wrote_beyond_df |= warned;
@@ -227,7 +219,7 @@ static void idle_log_returns_the_space_of_deleted_files(uint64_t seed)
     struct laws *w = story_begin(seed, "000", KV_COPIES_ALL, 0);
     w->cluster->opt.node.checkpoint_bytes = 64 * LAWS_SEGMENT;
     laws_restart_together(w);
-    for (unsigned id = 1; id <= 3; id++) shrink(w, id, 50 * LAWS_SEGMENT);
+    for (unsigned id = 1; id <= 3; id++) story_shrink(w, id, 50 * LAWS_SEGMENT);
     laws_sleep(w, LAWS_NOTICE_MS);
     uint64_t empty = laws_copies(w)->avail_bytes;
     story_write(w, 16 * LAWS_SEGMENT);
@@ -322,7 +314,7 @@ static void stalled_transfer_keeps_no_deleted_files(uint64_t seed)
     laws_restart_together(w);
     laws_sleep(w, LAWS_NOTICE_MS);
     story_elect(w, 1);
-    shrink(w, 1, 100 * LAWS_SEGMENT);
+    story_shrink(w, 1, 100 * LAWS_SEGMENT);
     story_strike(w, 2, FAULT_SMALLER_DISK);
     laws_sleep(w, 70000);
     unsigned kept = w->nfiles;
@@ -434,7 +426,7 @@ static void cut_link_and_full_voter_are_an_outage(uint64_t seed)
 static void passing_shortage_does_not_fill_a_tiny_disk(uint64_t seed)
 {
     struct laws *w = story_begin(seed, "000", KV_COPIES_ALL, 0);
-    shrink(w, 3, 4 * LAWS_SEGMENT + 2 * DISK_BLOCK);
+    story_shrink(w, 3, 4 * LAWS_SEGMENT + 2 * DISK_BLOCK);
     laws_restart_together(w);
     laws_sleep(w, 40000);
     REQUIRE(w, !laws_reports(w, PROBLEM_DISK_FULL, 3, ""));
@@ -470,7 +462,7 @@ static void df_does_not_depend_on_the_leader(uint64_t seed)
 {
     struct laws *w = story_begin(seed, "000", KV_COPIES_ALL, 0);
     struct kv_statfs df[3];
-    for (unsigned id = 1; id <= 3; id++) shrink(w, id, (20 + 20 * id) * LAWS_SEGMENT);
+    for (unsigned id = 1; id <= 3; id++) story_shrink(w, id, (20 + 20 * id) * LAWS_SEGMENT);
     for (unsigned id = 1; id <= 3; id++) {
         story_elect(w, id);
         laws_sleep(w, LAWS_NOTICE_MS);
@@ -488,7 +480,7 @@ static void stuck_repair_names_the_lack_of_space(uint64_t seed)
 {
     struct laws *w = story_begin(seed, "0000", 2, 0);
     story_elect(w, 1);
-    shrink(w, 3, (30 + seed % 9) * LAWS_SEGMENT);
+    story_shrink(w, 3, (30 + seed % 9) * LAWS_SEGMENT);
     laws_sleep(w, LAWS_NOTICE_MS);
     for (; w->written < 3 * MIB; laws_sleep(w, 100)) story_write(w, FILE_BYTES);
     REQUIRE(w, sim_disk_used(disk_of(w, 3)) + sim_disk_room(disk_of(w, 3)) < w->written);
@@ -732,7 +724,7 @@ static void writes_that_displace_snapshots_do_not_count_as_failing(uint64_t seed
     } rows[] = {{"000", KV_COPIES_AUTO}, {"000", KV_COPIES_ALL}, {"00w", 2}, {"0", KV_COPIES_AUTO}};
     for (unsigned i = 0; i < sizeof rows / sizeof *rows; i++) {
         struct laws *w = story_begin(seed, rows[i].layout, rows[i].copies, MIB);
-        for (unsigned id = 1; id <= strspn(rows[i].layout, "0"); id++) shrink(w, id, 16 * LAWS_SEGMENT);
+        for (unsigned id = 1; id <= strspn(rows[i].layout, "0"); id++) story_shrink(w, id, 16 * LAWS_SEGMENT);
         story_elect(w, 1);
         laws_schedule_snapshots(w);
         laws_sleep(w, LAWS_NOTICE_MS);

@@ -85,6 +85,14 @@ void story_leave_free(struct laws *w, unsigned id, uint64_t bytes)
     sim_disk_occupy(disk, total - sim_disk_used(disk) - story_beyond_cushion(w, id, bytes));
 }
 
+void story_shrink(struct laws *w, unsigned id, uint64_t free_bytes)
+{
+    struct sim_disk *disk = story_machine(w, id)->server->disk;
+    sim_disk_occupy(disk, 0);
+    sim_disk_capacity(disk, sim_disk_used(disk) + story_beyond_cushion(w, id, free_bytes));
+    story_machine(w, id)->small = w->may_be_full = true;
+}
+
 void story_remove_reserve(struct laws *w, unsigned id)
 {
     struct sim_server *s = story_machine(w, id)->server;

@@ -22,6 +22,7 @@ extern const struct story placement_stories[];
 extern const struct story model_stories[];
 extern const struct story log_stories[];
 extern const struct story space_stories[];
+extern const struct story history_stories[];
 extern const struct story endurance_stories[];
 extern const struct story recover_stories[];
 extern const struct story holder_stories[];
@@ -51,6 +52,8 @@ void story_elect(struct laws *w, unsigned id);
 void story_cut_link(struct laws *w, unsigned a, unsigned b);
 /* Lets other files take all but so many bytes of the member's system disk, which include its cushion. */
 void story_leave_free(struct laws *w, unsigned id, uint64_t bytes);
+/* Makes the disk as small as if it had never had more free space, so no other program is involved. */
+void story_shrink(struct laws *w, unsigned id, uint64_t free_bytes);
 /* Returns the part of that much free space that is not in the spare segments of the member's cushion. */
 uint64_t story_beyond_cushion(struct laws *w, unsigned id, uint64_t bytes);
 /* Takes the member's cushion and the files for its next checkpoints, as if it were upgraded on a full disk. */

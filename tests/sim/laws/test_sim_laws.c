@@ -6,6 +6,8 @@
  * 2. The cluster makes nothing worse. No deletion of a copy and no removal of a running member leaves fewer copies
  *    than the target, except that a full member may go down to `--min`. No snapshot expires while the disks are large
  *    enough. A silently damaged copy does not count if the deleted one has been assigned or out of reach since.
+ *    A shortage excuses no drop from a failed disk, and an unforced removal of a silent member costs no file
+ *    (readable.c). The snapshot that keeps a day of history is never deleted for space (model.c).
  * 3. Redundancy returns. Every file regains as many copies as the healthy members can hold. For each copy that is
  *    still missing, health names a member that lacks it, and a fault that this member really has.
  * 4. Half broken is no worse than off. If writes fail for 30 seconds, they also fail with the faulty machine
@@ -46,7 +48,7 @@
 #include "tests/sim/laws/story.h"
 
 enum { STEPS = 16, SHORTAGE_EVERY = 4, SEEDS = 400, DISK_SEEDS = 60, COVERING_SEEDS = 40, STORY_SEEDS = 10 };
-enum { ZONE_STORY_SEEDS = 2 };
+enum { ZONE_STORY_SEEDS = 2, HISTORY_STORY_SEEDS = 3 };
 enum { PARITY_SEEDS = 16, PARITY_STORY_SEEDS = 4, VOLUME_SEEDS = 16, VOLUME_STORY_SEEDS = 3 };
 
 static void write_files(struct laws *w)
@@ -121,6 +123,27 @@ static void take_step(struct laws *w)
 }
 
 static unsigned recovered_runs, rewritten_runs, repacked_runs, lossy_runs, coded_runs, mixed_runs;
+static unsigned kept_disks, kept_members; /* the trials of readable.c whose situation arose */
+
+/* With a copy on every member, nobody can take over from the failed disk. */
+static void try_failed_disk(struct laws *w)
+{
+    const struct kv_copies all = {.copies = KV_COPIES_ALL, .min = 1, .out_after_s = 60};
+    laws_each_machine(m, w)
+    {
+        if (!laws_serves(m) || laws_working_stores(m) != 1) continue;
+        if (!laws_draws_parity(w) && laws_call(w, kv_op_copies_set(&all, KV_COPIES_SET_ALL)) == 0) laws_check_repair(w);
+        kept_disks += laws_try_failed_disk(w, m);
+        return;
+    }
+}
+
+static void try_silent_removal(struct laws *w)
+{
+    struct laws_machine *m = laws_any_member(w);
+    for (unsigned i = 0; i < 4 && m->server->witness; i++) m = laws_any_member(w);
+    kept_members += laws_try_silent_removal(w, m);
+}
 
 static void run_with(struct laws *w, bool failing_disks)
 {
@@ -149,6 +172,8 @@ static void run_with(struct laws *w, bool failing_disks)
     laws_try_command(w);
     laws_try_claim(w);
     if (seed % SHORTAGE_EVERY == 1) laws_try_shortage(w, prng_below(&w->rng, LAWS_SHORTAGES), prng_chance(&w->rng, 50));
+    if (seed % 2 == 0) try_silent_removal(w);
+    if (seed % SHORTAGE_EVERY == 3) try_failed_disk(w);
     if (w->uses_volumes) laws_finish_volumes(w);
     laws_read_everything(w);
     if (sim_has_lost_data(w->cluster)) laws_check_scrub_list(w);
@@ -222,6 +247,7 @@ static void test_stories(void **state)
     tell_stories(placement_stories);
     tell_stories(log_stories);
     tell_stories(space_stories);
+    tell_with_seeds(history_stories, HISTORY_STORY_SEEDS);
     tell_stories(endurance_stories);
     tell_stories(recover_stories);
     tell_stories(holder_stories);
@@ -244,6 +270,9 @@ static void test_laws(void **state)
     print_message(
         "of %u runs, law 7 has judged %u, %u have defragmented a file, and faults have destroyed data in %u\n", runs,
         recovered_runs, rewritten_runs, lossy_runs);
+    print_message("%u silent members have stayed for their only good copy\n", kept_members);
+    print_message("%u full members have kept released data on a failed disk\n", kept_disks);
+    if (runs >= SEEDS) assert_true(kept_members > 0 && kept_disks > 0);
     for (enum laws_shortage which = 0; which < LAWS_SHORTAGES && runs >= SEEDS; which++)
         assert_true(laws_refusing_trials(which) >= SEEDS / 100);
     if (runs < COVERING_SEEDS) return;

@@ -451,12 +451,12 @@ static void test_any_cluster_can_keep_its_snapshots(void **state)
     pair_stop(&p);
 }
 
-static void test_an_absent_standby_cannot_fill_the_source(void **state)
+static void fill_beside_an_absent_standby(enum kv_when_full action)
 {
     struct pair p;
     start_lone_nodes(&p, 128 * MIB64, 0);
     write_file(&p, "file", 64);
-    when_full(p.source, KV_WHEN_FULL_KEEP);
+    when_full(p.source, action);
     schedule(p.source, (struct kv_schedule){.every_s = 60, .keep[KV_SNAPSHOT_EVERY] = 1});
     pair_sync(&p);
     put(p.source, "file", "");
@@ -466,6 +466,12 @@ static void test_an_absent_standby_cannot_fill_the_source(void **state)
     assert_false(has_snapshot(p.source, p.checked.id));
     copy_now(&p);
     pair_stop(&p);
+}
+
+static void test_an_absent_standby_cannot_fill_the_source(void **state)
+{
+    fill_beside_an_absent_standby(KV_WHEN_FULL_KEEP);
+    fill_beside_an_absent_standby(KV_WHEN_FULL_KEEP_DAY);
 }
 
 static void test_failback_fetches_only_the_difference(void **state)
