@@ -5,33 +5,12 @@
 #include "kv/store/snapshots/schedule.h"
 #include "kv/store/store.h"
 
-#define DAY_S (UINT64_C(24) * 3600)
 #define NEVER UINT64_MAX
-
-static bool is_history(const struct kv__store *st, const struct fs_snapshot *s)
-{
-    return s->kind != KV_SNAPSHOT_MANUAL && s->kind < KV_SNAPSHOT_KINDS && !kv__named_only_for_standby(st, s);
-}
-
-/* The times decide, and not the ids, so a snapshot from a clock that was behind does not pass for yesterday's. */
-uint32_t kv__last_day_snapshot(const struct kv__store *st, int64_t wall)
-{
-    struct fs_snapshot old = {0};
-    uint32_t first = 0;
-    if (kv__named_when_full(st) != KV_WHEN_FULL_KEEP_DAY) return 0;
-    for (struct fs_snapshot s = {0}; fs_snapshot_next(&st->fs, s.id, &s);) {
-        if (!is_history(st, &s)) continue;
-        const bool is_old = wall > s.time && (uint64_t)wall - (uint64_t)s.time >= DAY_S * NS_PER_S;
-        if (!first) first = s.id;
-        if (is_old && (!old.id || s.time >= old.time)) old = s;
-    }
-    return old.id ? old.id : first;
-}
 
 /* The first snapshot of a kind may be from the end of its slot. */
 static bool lasts_a_day(const struct kv_schedule *schedule, unsigned kind)
 {
-    return !schedule->keep[kind] || (schedule->keep[kind] - 1) * kv__period_of(schedule, kind) >= DAY_S;
+    return !schedule->keep[kind] || (schedule->keep[kind] - 1) * kv__period_of(schedule, kind) >= KV__DAY_S;
 }
 
 /* Returns when the schedule will have taken `count` more snapshots of the kind. */
@@ -49,9 +28,9 @@ static uint64_t time_of_successor(const struct kv__store *st, const struct kv_sc
     for (unsigned kind = KV_SNAPSHOT_MANUAL + 1; kind < KV_SNAPSHOT_KINDS; kind++)
         if (lasts_a_day(schedule, kind)) taken = min_u64(taken, time_of_next(schedule, kind, 1, now_s));
     for (struct fs_snapshot s = {.id = id}; fs_snapshot_next(&st->fs, s.id, &s);)
-        if (is_history(st, &s) && lasts_a_day(schedule, s.kind))
+        if (kv__is_history(st, &s) && lasts_a_day(schedule, s.kind))
             taken = min_u64(taken, (uint64_t)s.time / NS_PER_S + 1);
-    return taken == NEVER ? NEVER : taken + DAY_S;
+    return taken == NEVER ? NEVER : taken + KV__DAY_S;
 }
 
 uint64_t kv__last_day_ends(const struct kv__store *st, uint32_t newest, uint64_t now_s)
@@ -61,7 +40,7 @@ uint64_t kv__last_day_ends(const struct kv__store *st, uint32_t newest, uint64_t
     bool has_older[KV_SNAPSHOT_KINDS] = {0};
     uint64_t retired = 0; /* when the schedule's counts will have removed them all */
     for (struct fs_snapshot s = {0}; fs_snapshot_next(&st->fs, s.id, &s);) {
-        if (!is_history(st, &s)) continue;
+        if (!kv__is_history(st, &s)) continue;
         has_older[s.kind] |= s.id <= newest;
         newer[s.kind] += s.id > newest;
     }

@@ -301,7 +301,8 @@ enum kv_when_full kv__named_when_full(const struct kv__store *st)
     return choice == CHOSE_DEFAULT && st->level >= LEVEL_0_14 ? KV_WHEN_FULL_KEEP_DAY : KV_WHEN_FULL_DELETE;
 }
 
-bool kv__named_only_for_standby(const struct kv__store *st, const struct fs_snapshot *snapshot)
+/* Such a snapshot may always go, so that an absent standby cannot fill its source. */
+static bool is_kept_only_for_standby(const struct kv__store *st, const struct fs_snapshot *snapshot)
 {
     if (st->site != KV_SITE_PRIMARY || snapshot->kind >= KV_SNAPSHOT_KINDS || !kv__standby_needs(st, snapshot->id))
         return false;
@@ -315,7 +316,7 @@ bool kv__named_expirable(const struct kv__store *st, const struct fs_snapshot *s
     if (snapshot->volume) return false;
     if (snapshot->kind == KV_SNAPSHOT_HIDDEN) return st->site == KV_SITE_PRIMARY || !kv__site_holds(st, snapshot->id);
     if (snapshot->id <= kv__site_past(st).kept_through) return false;
-    if (kv__named_when_full(st) == KV_WHEN_FULL_KEEP && !kv__named_only_for_standby(st, snapshot)) return false;
+    if (kv__named_when_full(st) == KV_WHEN_FULL_KEEP && !is_kept_only_for_standby(st, snapshot)) return false;
     return snapshot->kind != KV_SNAPSHOT_MANUAL && !kv__is_held(st->map, snapshot->id);
 }
 
@@ -325,6 +326,26 @@ bool kv__named_protected(const struct kv__store *st, const struct fs_snapshot *s
     if (snapshot->kind == KV_SNAPSHOT_HIDDEN) return st->site != KV_SITE_PRIMARY;
     return snapshot->kind == KV_SNAPSHOT_MANUAL || snapshot->id <= kv__site_past(st).kept_through ||
            kv__named_when_full(st) == KV_WHEN_FULL_KEEP;
+}
+
+bool kv__is_history(const struct kv__store *st, const struct fs_snapshot *s)
+{
+    return s->kind != KV_SNAPSHOT_MANUAL && s->kind < KV_SNAPSHOT_KINDS && !is_kept_only_for_standby(st, s);
+}
+
+/* The times decide, and not the ids, so a snapshot from a clock that was behind does not pass for yesterday's. */
+uint32_t kv__last_day_snapshot(const struct kv__store *st, int64_t wall)
+{
+    struct fs_snapshot old = {0};
+    uint32_t first = 0;
+    if (kv__named_when_full(st) != KV_WHEN_FULL_KEEP_DAY) return 0;
+    for (struct fs_snapshot s = {0}; fs_snapshot_next(&st->fs, s.id, &s);) {
+        if (!kv__is_history(st, &s)) continue;
+        const bool is_old = wall > s.time && (uint64_t)wall - (uint64_t)s.time >= KV__DAY_S * NS_PER_S;
+        if (!first) first = s.id;
+        if (is_old && (!old.id || s.time >= old.time)) old = s;
+    }
+    return old.id ? old.id : first;
 }
 
 static void expire(struct kv__store *st, uint64_t id)

@@ -22,9 +22,6 @@ int kv__named_exec(struct kv__store *st, const struct kv_op *op, uint64_t index,
 bool kv__named_due(const struct kv__store *st, uint64_t now_s);
 /* Returns whether a snapshot may be deleted because the disks are full, unless it is that of last_day.h. */
 bool kv__named_expirable(const struct kv__store *st, const struct fs_snapshot *snapshot);
-/* Returns whether the schedule would have deleted the snapshot but for a standby. It may then always go, so that an
- * absent standby cannot fill its source. */
-bool kv__named_only_for_standby(const struct kv__store *st, const struct fs_snapshot *snapshot);
 /* Returns whether a cluster's snapshot outlasts full disks even when no session holds it and no standby needs it. */
 bool kv__named_protected(const struct kv__store *st, const struct fs_snapshot *snapshot);
 /* Ends the session's holds, and deletes the snapshots that have outlived their schedule because of them. */
