@@ -65,8 +65,6 @@ running_commands() {
     for process in /proc/[0-9]*; do
         # shellcheck disable=SC3013 # Every sh of Linux has -ef.
         if [ ! "$process/exe" -ef "$installed" ] || [ ! "$process/ns/net" -ef /proc/self/ns/net ]; then continue; fi
-        # The environment can take the place of a node's options.
-        if grep -qzE '^QUORUMFS_(IDENTITY=.|PLAINTEXT=1$)' "$process/environ"; then printf '%s ' --identity; fi
         tr '\0\n' '  ' <"$process/cmdline" | sed 's/^[^ ]*/quorumfs/'
         echo
     done 2>/dev/null
@@ -77,12 +75,8 @@ configured_commands() {
 }
 
 uses() { printf '%s\n' "$running" "$configured" | grep -qE "$1"; }
-runs_open_node() {
-    printf '%s\n' "$running" | grep 'quorumfs node ' | grep -qvE -e '--(identity|plaintext|config)|--listen[ =]unix:'
-}
 # abbreviations prints each option that a command shortens. The installed program's help has the full names.
 abbreviations() {
-    if uses 'quorumfs mr task .*--on[ =](map|reduce):'; then echo --on; fi # It is also the full name of another option.
     printf '%s\n' "$running" "$configured" | grep -oE 'quorumfs +[a-z][a-z-]* [^;|&#]*--[^;|&#]*' | sed 's/ -- .*//' | sort -u |
         head -n 200 | while read -r _ command rest; do
         names=$(timeout 5 "$installed" "$command" --help 2>/dev/null </dev/null | grep -oE -- '--[a-z][a-z-]*') || continue
@@ -97,43 +91,18 @@ item() { printf '%s\n' "$*" | fold -sw 112 | sed 's/ $//; 1s/^/  - /; 1!s/^/    
 
 breaks() {
     running=$(running_commands) configured=$(configured_commands)
-    if runs_open_node; then
-        item "A node that was started by hand has no identity. To start it again, give it --identity or --plaintext."
+    if uses 'quorumfs node '; then
+        item "A full disk keeps the scheduled snapshot of the previous day, so a write can fail although df shows space." \
+            "For the old rule, run \"quorumfs snapshot schedule --when-full delete\" after the upgrade."
     fi
     if [ -n "$(findmnt --types fuse.quorumfs)" ]; then
-        item "Other machines get EBUSY when they remove or change the pid file of a running server. Stop the server first."
-        item "A file in a snapshot also needs its present permissions. Root can restore what a user can no longer read."
+        item "A program that runs on another machine cannot be overwritten. Install it by rename."
+        item "Listing a volume that a scheduled snapshot omits fails there. Exclude the volume, or use its own snapshots."
     fi
     shortened=$(abbreviations | paste -sd ' ')
     if [ -n "$shortened" ]; then item "An abbreviated option is refused if it has become ambiguous. Write these in full: $shortened"; fi
-    if uses 'quorumfs volume-plugin'; then
-        item "New Docker and Podman volumes are exclusive. Give exclusive=false to one that hosts share, and to every new one" \
-            "until all members are upgraded. Podman needs volume_plugin_timeout. Only root can enter the volumes' directory."
-    fi
-    if uses 'quorumfs volume-plugin|quorumfs.*[[:space:],o]exclusive\b'; then
-        item "Other mounts get EROFS in a volume that has an exclusive mount. Change its files through that mount."
-    fi
-    if uses 'quorumfs provisioner'; then
-        item "New ReadWriteOnce claims are tied to one node. They stay pending until you apply provisioner-rbac.yaml again," \
-            "and run \"kubectl delete storageclass quorumfs\". Give your own classes the mode WaitForFirstConsumer."
-    fi
-    if uses 'quorumfs kv serve'; then
-        item "The gateway closes its volume to other users. Give it a group or an ACL if they read its files."
-    fi
-    if uses 'quorumfs kv .*\b(put|cas|txn) '; then
-        item "kv put, cas and txn replace the file. Afterwards, add --in-place if a program keeps that file open."
-    fi
-    if uses 'quorumfs kv .*\bwatch '; then item "kv watch needs a prefix that starts at the top of the mount."; fi
-    if uses 'quorumfs (backup|restore|undelete) '; then
-        item "backup, restore and undelete exit with 7 if the schedule omitted a volume. Use a manual snapshot, or --path." \
-            "backup does not replace a file that is no archive. To get a volume as a plain directory, add --files-only."
-    fi
     if uses 'quorumfs mr '; then
-        item "Jobs fail where they warned, and sort named keys by value. Try each scheduled job once, and upgrade all of its" \
-            "hosts together."
-    fi
-    if [ -e /etc/quorumfs/tls/standby ] || uses 'quorumfs standby '; then
-        item "standby promote needs --force unless the source confirms the copy. Upgrade a standby before you promote it."
+        item "Some jobs have new rules. Finish running chains, try each scheduled job once, and upgrade all of its hosts together."
     fi
 }
 
