@@ -4,6 +4,7 @@
 #include "base/omap.h"
 
 #include "base/check.h"
+#include "base/omap_count.h"
 #include "base/omap_map.h"
 
 static const struct omap_page *page_at(const struct omap_iter *it, unsigned d) { return it->path[d].node; }
@@ -82,6 +83,16 @@ bool omap_next(struct omap_iter *it)
     omap__visit(it->m);
     if (++it->path[it->depth].at < page_at(it, it->depth)->n) return true;
     return leave_leaf(it, true);
+}
+
+uint64_t omap_count_at_most(const struct omap *m, uint8_t first_byte)
+{
+    struct omap_iter it;
+    uint64_t count = 0;
+    check(!m->source.step);
+    for (omap_seek(&it, m, slice_of(&first_byte, 1)); it.valid && omap_iter_key(&it).p[0] == first_byte; leave_leaf(&it, true))
+        count += page_at(&it, it.depth)->n - it.path[it.depth].at;
+    return count;
 }
 
 bool omap_prev(struct omap_iter *it)

@@ -375,6 +375,11 @@ static void probe_failed(struct process *p, int err)
     if (snapshot && (err == -ENOENT || err == -ESTALE)) {
         report(p, EXIT_FAILED, "no snapshot named '%s' has the directory %s; see `quorumfs snapshot list`", snapshot,
                subdir[0] ? subdir : "/");
+    } else if (snapshot && err == -ENOTUNIQ) {
+        report(p, EXIT_FAILED,
+               "the volume and the cluster both have a snapshot named '%s'; mount the cluster without "
+               "-o snapshot, and use the path of one in .snapshots",
+               snapshot);
     } else if (err == -ENOENT) {
         report(p, EXIT_FAILED, "the cluster has no directory %s; create it through a mount of the whole cluster",
                subdir);

@@ -31,10 +31,6 @@ static inline bool kv_is_volume_lock(const struct kv_lock *lock)
     return lock->kind == KV_LOCK_FLOCK && lock->owner == KV_VOLUME_LOCK_OWNER;
 }
 
-/* For a cluster below LEVEL_0_13, which lacks `volume release`. */
-#define KV_FREE_VOLUME_ADVICE                                                                                          \
-    "unmount that, or if its machine is gone, mount the volume here with -o exclusive and unmount it"
-
 /* ---- who has a volume (proto/volume.c) ---- */
 
 /* With this flag, VOLUME_USE first waits until other mounts have sent their write-back changes of the volume. */

@@ -22,6 +22,8 @@ void kv_offline_finish(struct kv_offline_answer *answer, fs_expand_fn *expand,
 /* Appends a struct fs_snapshot for each named snapshot of the cluster, oldest first. Those of the volume that has the
  * key follow. Their names borrow from the state. */
 void kv_offline_snapshots(const struct kv_offline *state, struct slice key, struct buf *out);
+/* Takes a snapshot of a volume; see kv/proto/volume_snapshots.h. */
+bool kv_offline_has_rival(const struct kv_offline *state, const struct fs_snapshot *own);
 bool kv_offline_has_snapshots(const struct kv_offline *state);
 /* The current tree of a standby may be inconsistent. *latest gets the id of its newest copy, or 0. */
 bool kv_offline_is_standby(const struct kv_offline *state, uint32_t *latest);

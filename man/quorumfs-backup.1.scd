@@ -66,11 +66,18 @@ A killed backup may leave a file .quorumfs-\*.partial, which you can delete.
 
 *restore* [_OPTIONS_] _FILE_ [_INCREMENT_...]
 	Load a backup or another tar archive into an empty cluster or directory. The command needs no mount
-	and never overwrites a file. A _FILE_ of - means standard input. *--timeout*, *-q* and *--quiet* work as
+	and overwrites files only with *--replace*. A _FILE_ of - means standard input. *--timeout*, *-q* and *--quiet* work as
 	for *backup*.
 
 *--to* _DIR_
 	Restore into this directory of the cluster, which must be empty or absent.
+
+*--replace*
+	Replace all files of the volume _DIR_, which keeps its settings and snapshots. The command first takes a snapshot,
+	and prints how to undo the restore. It refuses an archive that omits the volume's files. See BACKUP.md.
+
+*--force*, *--no-undo*
+	With *--replace*, these work as for *undelete --replace*. *--no-undo* needs a regular file.
 
 *--files-only*
 	Restore volumes as plain directories, and set no quotas.

@@ -56,7 +56,7 @@ permissions or attributes, and warns of omitted volumes.
 
 *undelete* [*--from* _NAME_] [*--to* _PATH_] [*--files-only*] [*--no-verify*] [*--timeout* _TIME_] _PATH_...
 	Restore each file or tree from the newest snapshot that has it, or from _NAME_. The command never overwrites: a
-	directory that still exists gets only the entries that it lacks. A file is restored whole or not at all, and
+	directory that still exists gets only the entries that it lacks. A missing file or tree is restored whole or not at all, and
 	repeating the command completes an interrupted one. It exits with 1 if there was nothing to restore.
 
 	If a scheduled snapshot omits the files of a volume, the command restores the rest and exits with 7,

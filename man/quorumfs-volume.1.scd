@@ -27,7 +27,7 @@ See VOLUMES.md. All subcommands but *list* and *export* need the role admin. *--
 	Choose whether the containers of only one host can use the volume at a time. *set* fails while it has a live holder.
 
 *volume create* _PATH_ *--parity*
-	Let *parity on --volumes* code the volume's files; see COPIES.md. *set* cannot change this option.
+	Keep the volume's old files with parity, unless *parity off* has been run; see COPIES.md. *set* cannot change this option.
 
 *volume list* [_PATH_] [*--json*]
 	Show the use and the limits of the volumes at or below _PATH_, and who holds each. JSON has *parity*, *exclusive*,
@@ -36,8 +36,10 @@ See VOLUMES.md. All subcommands but *list* and *export* need the role admin. *--
 *volume release* _PATH_ [*--force*]
 	Take the volume from a silent holder. *--force* also accepts the files of an unfinished rollback or restore.
 
-*volume delete* _PATH_
-	Remove an empty volume that has no snapshots of its own.
+*volume delete* _PATH_ [*--recursive* [*--yes*]]
+	Remove an empty volume that has no snapshots of its own. With *--recursive*, also delete its files and snapshots.
+	The command then says what it will delete, and asks on the terminal unless *--yes* is given. It refuses a volume
+	that has a live holder, and can be repeated after an interruption.
 
 *volume rollback* _PATH_ _NAME_ [*--dry-run*] [*--force*] [*--no-undo*] [*--no-verify*]
 	Return a volume to a snapshot, as *undelete --replace --from* _NAME_ does. See SNAPSHOTS.md.

@@ -11,6 +11,8 @@
 
 #define BACKUP_MESSAGE_MAX 1024
 
+struct backup_job;
+
 struct backup_progress {
     uint64_t entries, bytes; /* Bytes are file data without holes. */
     uint64_t total_bytes;    /* an estimate; 0: unknown */
@@ -21,6 +23,7 @@ struct backup_progress {
 struct backup_offline {
     enum format_level level;
     uint64_t index; /* of the last entry */
+    int64_t time;
     bool compression;
     /* Begins a query, and takes over the memory of `data` until finish() has waited for the reply. */
     void *(*start)(struct backup_offline *self, const struct kv_op *op, struct buf *data);
@@ -29,40 +32,61 @@ struct backup_offline {
     void (*left_out)(struct backup_offline *self, struct slice path);
 };
 
+/* The part of a job for the commands that write or read archives. The caller sets the first two fields. */
+struct backup_archive {
+    uint64_t stall_ms;    /* for output that accepts nothing; 0: no limit */
+    bool skip_damaged;    /* backup_create() leaves out the files that have lost data, and warns of each. */
+    uint64_t index;       /* the log index of the snapshot; 0: the archive is an ordinary one, without checksums */
+    uint64_t id, base_id; /* identify the archive's tree, and the tree that it continues if it is an increment */
+    uint64_t time_s;      /* of that tree; 0: the archive does not tell */
+    uint64_t sockets;     /* left out, because tar cannot store them */
+    bool stuck; /* A thread is blocked on the output. The loop cannot be freed, so the process must _exit(). */
+};
+
+/* The part for backup_restore(). */
+struct backup_restoring {
+    void (*inform)(struct backup_job *job, const char *text); /* of a setting that it has changed */
+    /* With this, the archive replaces the files of the volume that is the target. It is called while the job holds that
+     * volume, before the first change. It sets job->advice, or makes the job fail. */
+    void (*before_replacing)(struct backup_job *job, uint64_t volume, bool is_unfinished);
+    bool frees_space; /* No snapshot is taken of the replaced files. */
+};
+
+/* The part for undelete, rollbacks and clones. The caller sets the first four fields. */
+struct backup_copying {
+    uint32_t caller;     /* the user who runs undelete */
+    bool despite_locks;  /* backup_replace() also replaces locked files. */
+    struct omap *copied; /* Unless NULL, it gets the files that undelete takes, or would take; see job.h. */
+    struct omap *links;  /* Unless NULL, it lets several calls of backup_replace() restore the names of one file. */
+    uint64_t kept;       /* entries that differ from the snapshot, and that undelete left alone */
+    uint64_t denied;     /* In a mount, the user may not read or create so many entries, */
+    uint64_t adopted;    /* and so many could not keep their owner or group. */
+};
+
 struct backup_job {
     /* The caller sets these fields and zeroes the rest. */
     struct io_loop *loop;               /* not needed in a mount (mounted.h) */
     struct kv_client *kv;               /* not needed for backup_verify() */
     struct backup_offline *offline;     /* in place of `kv`; usually NULL */
     uint64_t timeout_ms;                /* for each request; 0: no limit */
-    uint64_t stall_ms;                  /* for output that accepts nothing; 0: no limit */
     const struct fs_snapshot *snapshot; /* the tree to read; NULL: the current one */
     const struct fs_snapshot *since;    /* the older tree of an increment or a comparison */
     void (*warn)(struct backup_job *job, const char *text);
-    void (*inform)(struct backup_job *job, const char *text); /* of a setting that a restore has changed */
-    uint32_t caller;                                          /* the user who runs undelete */
     struct holds *holds; /* for the volumes that undelete and clones create (admin/hold/hold.h), */
     const char *advice;  /* and their advice while they are unfinished */
-    bool despite_locks;  /* backup_replace() also replaces locked files. */
     bool files_only;     /* A restore or undelete makes plain directories for volumes, and sets no quotas. */
-    bool skip_damaged;   /* backup_create() leaves out the files that have lost data, and warns of each. */
-    struct omap *copied; /* Unless NULL, it gets the files that undelete takes, or would take; see job.h. */
-    struct omap *links;  /* Unless NULL, it lets several calls of backup_replace() restore the names of one file. */
+    struct backup_archive archive;
+    struct backup_restoring restore;
+    struct backup_copying copy;
 
     uint64_t unpaced_bytes; /* that may be written before backup__await_coding() */
+    bool has_offered_parity;
     struct backup_progress progress;
-    uint64_t index;       /* the log index of the snapshot; 0: the archive is an ordinary one, without checksums */
-    uint64_t id, base_id; /* identify the archive's tree, and the tree that it continues if it is an increment */
-    const char *action;   /* for messages */
-    uint64_t kept;        /* entries that differ from the snapshot, and that undelete left alone */
-    uint64_t denied;      /* In a mount, the user may not read or create so many entries, */
-    uint64_t adopted;     /* and so many could not keep their owner or group. */
-    uint64_t sockets;     /* left out, because tar cannot store them */
-    uint64_t damaged;     /* left out because of skip_damaged */
-    uint64_t omitted;     /* volumes that the archive lacks, because its snapshot is a scheduled one */
-    bool changed;         /* A restore has begun to create files. */
-    bool stuck; /* A thread is blocked on the output. The loop cannot be freed, so the process must _exit(). */
-    int err;    /* the first failure */
+    const char *action; /* for messages */
+    uint64_t damaged;   /* files that were left out because they have lost data */
+    uint64_t omitted;   /* volumes that the result lacks, because its snapshot is a scheduled one */
+    bool changed;       /* The job has begun to change the tree. */
+    int err;            /* the first failure */
     char message[BACKUP_MESSAGE_MAX];
 };
 
@@ -72,8 +96,8 @@ int backup_verify(struct backup_job *job, int fd);
 /* Whether the file begins as a backup or another tar archive does, plain or compressed. It also holds if libarchive
  * is missing, because a backup then fails for that cause and replaces nothing. */
 bool backup_may_be_archive(struct io_loop *loop, int fd);
-/* Extracts an archive and its increments into `dir`, which must be empty or absent. Input that can seek is verified
- * before anything changes, and several inputs must all be able to. */
+/* Extracts an archive and its increments into `dir`, which must be empty or absent unless it is replaced. Input that
+ * can seek is verified before anything changes, and several inputs must all be able to. */
 struct backup_input {
     int fd;
     const char *name;
@@ -96,7 +120,7 @@ typedef void backup_name_fn(void *ctx, uint64_t ino, const char *path);
 /* For a snapshot of the cluster, `volume_key` is empty. */
 void backup_find_names(struct backup_job *job, const struct fs_snapshot *snapshot, struct slice volume_key,
                        const struct omap *inodes, backup_name_fn *report, void *ctx);
-/* Appends the reply to a VSNAP_LIST for the key, or nothing if the cluster is too old. Returns job->err. */
+/* Appends the reply to a VSNAP_LIST for the key, or nothing if a survivor is too old. Returns job->err. */
 int backup_list_volume_snapshots(struct backup_job *job, struct slice key, struct buf *reply);
 /* Returns whether the snapshot has this inode, but not at this path. */
 bool backup_has_moved(struct backup_job *job, const struct fs_snapshot *snapshot, uint64_t ino, const char *path);
@@ -124,7 +148,7 @@ int backup_undelete(struct backup_job *job, const char *from, const char *to);
  * something would stop it. */
 int backup_replace_check(struct backup_job *job, const char *path, backup_diff_fn *report, void *ctx);
 /* Appends the u64 inode numbers of all present files that backup_replace() covers, changed or not. It scans the tree.
- */
+ * Without job->snapshot, those are all files at the path. */
 int backup_replace_files(struct backup_job *job, const char *path, struct buf *files);
 /* Returns whether one of these u64 inodes may have several names. */
 bool backup_any_linked(struct backup_job *job, struct slice inodes);
@@ -157,6 +181,9 @@ int backup_clone_check(struct backup_job *job, struct backup_clone *clone);
 int backup_clone(struct backup_job *job, struct backup_clone *clone);
 /* Removes an unfinished clone and its temporary snapshot, if there is one. */
 int backup_clone_discard(struct backup_job *job, const char *target, bool *found);
+
+/* Deletes the volume at the path with its files and snapshots. Until it is gone, it is unfinished with job->advice. */
+int backup_delete_volume(struct backup_job *job, uint64_t volume, const char *path);
 
 /* Looks up a path in a snapshot, or in the current tree if that is NULL. `link` may be NULL; it gets the target of a
  * symbolic link. A result of -ENOENT does not make the job fail. */

@@ -19,7 +19,7 @@ struct omission {
 void backup__carried_note(struct backup__carried *c, const struct backup__reader *reader)
 {
     struct slice value = {0};
-    c->last = reader->job->id;
+    c->last = reader->job->archive.id;
     if (!reader->omitted) return;
     put_u64(&c->omissions, c->last);
     put_u8(&c->omissions,
@@ -55,7 +55,7 @@ static bool find_spared(const struct backup__carried *c, struct slice list, stru
     struct omap *removed = backup__removed_directories(list);
     struct reader in = all_omissions(c);
     bool may_have_moved = false;
-    for (struct omission o; next_omission(&in, c->volumes->job->id, &o);) {
+    for (struct omission o; next_omission(&in, c->volumes->job->archive.id, &o);) {
         if (o.is_new) continue;
         if (backup__volumes_have(c->volumes, o.path) && !backup__paths_have(removed, o.path))
             backup__paths_add(spared, o.path);
@@ -75,7 +75,7 @@ static bool set_aside(struct backup__carried *c, struct fs_attr top, struct slic
     struct buf from = backup__volumes_path(c->volumes, path);
     struct slice parent = path;
     struct fs_attr dir = top;
-    snprintf(name, sizeof name, ASIDE_FORMAT, hash64(job->id, path.p, path.n));
+    snprintf(name, sizeof name, ASIDE_FORMAT, hash64(job->archive.id, path.p, path.n));
     struct kv_op rename = {.code = KV_RENAME,
                            .name = kv_path_last(&parent),
                            .ino2 = top.ino,
@@ -152,7 +152,7 @@ static struct buf list_superseded(const struct backup__carried *c, struct fs_att
     struct backup_job *job = c->volumes->job;
     struct reader in = all_omissions(c);
     struct buf list = {0};
-    for (struct omission o; next_omission(&in, job->base_id, &o);)
+    for (struct omission o; next_omission(&in, job->archive.base_id, &o);)
         if (!backup__paths_have(spared, o.path)) list_tree(job, top, o.path, &list);
     backup__list_reverse(&list);
     return list;
@@ -196,7 +196,7 @@ void backup__carried_report(const struct backup__carried *c, struct fs_attr top)
                                now.attr.size;
         backup__warn(job, "the volume " PATH_FORMAT " %s, because the %s was made from a scheduled snapshot",
                      backup__text(&path), has_files ? "has the files of an earlier archive" : "is empty",
-                     job->base_id ? "last increment" : "backup");
+                     job->archive.base_id ? "last increment" : "backup");
         buf_free(&path);
     }
 }

@@ -180,7 +180,7 @@ bool backup__select_changes(struct backup_job *job, struct backup__tree trees[2]
     struct backup__tree own[2] = {trees[0], trees[1]};
     const uint32_t flags = KV_DIFF_EXACT | (selector->all_volumes ? KV_DIFF_ALL_VOLUMES : 0);
     const uint64_t most = selector->any_number ? UINT64_MAX : FEW_CHANGES + job->snapshot->files / PICK_COST;
-    if (job->err || job->offline || kv_client_level(job->kv) < LEVEL_0_13) return false;
+    if (job->err || job->offline) return false;
     for (unsigned side = 0; side < 2; side++) {
         own[side].handle &= ~KV_SCAN_FOLLOW;
         own[side].side = side;

@@ -1,10 +1,12 @@
 /* coding.c - see coding.h. */
 #include "admin/backup/coding.h"
 
-#include "admin/backup/volumes.h"
+#include "admin/backup/volume_fit.h"
+#include "kv/proto/volume_changes.h"
 
 #define NEARLY_FULL_BYTES (6 * BACKUP_CODING_STEP) /* The leader counts a step and the writes in flight twice. */
 #define POLL_NS           (250 * NS_PER_MS)
+#define CATCH_UP_NS       (60 * NS_PER_S)  /* for a member that has fallen behind */
 #define PATIENCE_NS       (600 * NS_PER_S) /* for the largest band on slow disks */
 
 /* Returns whether the cluster codes its old data. */
@@ -20,6 +22,17 @@ static bool ask_status(struct backup_job *job, struct kv_copies_status *status)
     return !err && status->parity.columns && status->effective;
 }
 
+void backup__offer_parity(struct backup_job *job)
+{
+    const struct kv_op op = kv_op_parity_by_default();
+    struct kv_copies_status status = {0};
+    if (job->has_offered_parity) return;
+    job->has_offered_parity = true;
+    backup__call(job, &op, &(struct kv_reply){0});
+    if (!ask_status(job, &status) && status.effective)
+        backup__warn(job, "a volume has --parity, but %s", kv_parity_obstacle(&status));
+}
+
 uint64_t backup__coding_gain(struct backup_job *job, uint64_t dir, uint64_t marked)
 {
     struct kv_copies_status status;
@@ -31,7 +44,9 @@ uint64_t backup__coding_gain(struct backup_job *job, uint64_t dir, uint64_t mark
     for (unsigned copies = 0; copies <= RAFT_PEERS_MAX; copies++) bytes += status.bytes_by_copies[copies];
     bytes -= min_u64(bytes, status.parity.coded_bytes);
     const uint64_t most = bytes / width * saved;
-    if (!status.settings.parity.volume_parities || backup__is_in_parity_volume(job, dir)) return most;
+    struct fs_volume_settings around;
+    if (!status.settings.parity.volume_parities || (backup__settings_of(job, dir, &around) && around.volume.parity))
+        return most;
     marked += status.parity.marked_bytes - min_u64(status.parity.marked_bytes, status.parity.coded_bytes);
     return min_u64(most, marked / (columns * status.effective) * saved);
 }
@@ -43,7 +58,8 @@ uint64_t backup__await_coding(struct backup_job *job)
     for (struct kv_copies_status s; clock_now(clock) - advanced_at < PATIENCE_NS && ask_status(job, &s);) {
         if (s.avail_bytes >= NEARLY_FULL_BYTES)
             return max_u64(BACKUP_CODING_STEP, (s.avail_bytes - NEARLY_FULL_BYTES) / 2);
-        if (!s.parity.pending_bytes || s.parity.stuck) return BACKUP_CODING_STEP;
+        const bool is_stuck = s.parity.stuck && clock_now(clock) - advanced_at >= CATCH_UP_NS;
+        if (!s.parity.pending_bytes || s.parity.stuck == KV_STUCK_SPACE || is_stuck) return BACKUP_CODING_STEP;
         if (s.parity.saved_bytes > saved) advanced_at = clock_now(clock);
         saved = max_u64(saved, s.parity.saved_bytes);
         backup__run_for(job, POLL_NS);

@@ -8,6 +8,8 @@
 /* The least that is written between two calls of backup__await_coding(). */
 #define BACKUP_CODING_STEP ((uint64_t)8 * MIB)
 
+/* Precedes the restore of a volume with parity; see kv_op_parity_by_default(). */
+void backup__offer_parity(struct backup_job *job);
 /* Estimates what parity can add to the free space, for a restore into `dir` that has `marked` bytes in parity volumes.
  */
 uint64_t backup__coding_gain(struct backup_job *job, uint64_t dir, uint64_t marked);

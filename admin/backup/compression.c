@@ -45,7 +45,7 @@ bool backup__compression_restore(struct backup_job *job, bool is_empty)
     int err = is_empty ? turn_on(job) : -ENOTEMPTY;
     if (job->err) return false;
     if (!err)
-        job->inform(job, "turned compression on, as in the cluster that the backup is from");
+        job->restore.inform(job, "turned compression on, as in the cluster that the backup is from");
     else if (explain(err))
         backup__warn(job,
                      "the backup is from a cluster with compression, which stays off here because %s; to turn it on, "

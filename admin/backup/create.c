@@ -1,11 +1,14 @@
 /* create.c - archives a snapshot, one page of its scan at a time. */
 #include "admin/backup/changes.h"
+
+#include <inttypes.h>
 #include "admin/backup/compression.h"
 #include "admin/backup/fetch.h"
 #include "admin/backup/increment.h"
 #include "admin/backup/quotas.h"
 #include "admin/backup/unreadable.h"
 #include "admin/backup/archive/writer.h"
+#include "base/format.h"
 #include "kv/proto/kept.h"
 
 struct creation {
@@ -49,14 +52,18 @@ static int open_trees(struct creation *c)
     if (!job->offline) kv_client_read_nearby(job->kv, KV_SMALL_READ);
     int err = backup__tree_open(job, job->snapshot, &c->trees[1]);
     if (err) return backup__read_failed(job, err, &c->dir);
-    job->index = c->trees[1].index;
-    job->id = job->snapshot ? id_of(c, job->snapshot) : io_random();
+    job->archive.index = c->trees[1].index;
+    const int64_t time = job->snapshot  ? job->snapshot->time
+                         : job->offline ? job->offline->time
+                                        : clock_wall(io_clock(job->loop));
+    job->archive.time_s = time > 0 ? (uint64_t)time / NS_PER_S : 0;
+    job->archive.id = job->snapshot ? id_of(c, job->snapshot) : io_random();
     c->fetch.session = c->trees[1].handle;
     if (!job->since) {
         backup__tree_follow(job, &c->trees[1]);
         return 0;
     }
-    job->base_id = id_of(c, job->since);
+    job->archive.base_id = id_of(c, job->since);
     backup__tree_open(job, job->since, &c->trees[0]);
     const struct backup__selector selector = {
         .all_volumes = true, .whole_links = true, .wants = take_change, .ctx = job};
@@ -190,12 +197,12 @@ static void write_members(struct creation *c)
 {
     struct backup__member *members = (struct backup__member *)c->members.p;
     size_t count = c->members.n / sizeof *members;
-    if (c->job->skip_damaged && !c->job->since) find_damaged(c);
+    if (c->job->archive.skip_damaged && !c->job->since) find_damaged(c);
     for (size_t i = 0; i < count; i++)
         if (!is_damaged(c, &members[i])) backup__fetch_add(&c->fetch, buf_slice(&members[i].ranges));
     for (size_t i = 0; i < count; i++) {
         if (S_ISSOCK(members[i].attr.mode))
-            c->job->sockets++;
+            c->job->archive.sockets++;
         else if (is_damaged(c, &members[i]))
             leave_out(c, &members[i]);
         else if (!c->job->err)
@@ -227,13 +234,21 @@ static void warn_of_kept_pages(struct creation *c)
     buf_free(&list);
 }
 
+static void describe_time(const struct backup_job *job, struct backup__member *top)
+{
+    struct buf text = {0};
+    buf_printf(&text, "%" PRIu64, job->archive.time_s);
+    backup__member_add_xattr(top, slice_str(TIME_XATTR), buf_slice(&text));
+    buf_free(&text);
+}
+
 static void write_tree(struct creation *c, int fd, bool compress)
 {
     struct backup__scan scan;
     warn_of_kept_pages(c);
     c->job->progress.total_bytes = estimate_size(c);
     c->writer = backup__writer_open(c->job, fd, compress);
-    if (c->job->since && c->job->skip_damaged) check_increment(c);
+    if (c->job->since && c->job->archive.skip_damaged) check_increment(c);
     if (c->job->since) write_removals(c);
     backup__scan_open(&scan, c->job, c->trees[1], &c->dir);
     for (uint64_t page = 1; backup__scan_next(&scan); page = scan.pages) {
@@ -245,6 +260,7 @@ static void write_tree(struct creation *c, int fd, bool compress)
                          scan.member.path.n ? backup__text(&scan.member.path) : ".");
         backup__quotas_describe(c->job, &scan.member);
         backup__compression_describe(c->job, &scan.member);
+        if (!scan.member.path.n) describe_time(c->job, &scan.member);
         take_member(c, &scan.member);
     }
     write_members(c);

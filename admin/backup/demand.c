@@ -57,7 +57,7 @@ static bool is_in_parity_volume(const struct backup__demand *d, struct slice pat
 static void add_member(struct backup__demand *d, struct backup__reader *reader)
 {
     const struct backup__member *member = &reader->member;
-    bool is_backup = reader->job->index != 0;
+    bool is_backup = reader->job->archive.index != 0;
     if (is_backup && member->path.n == 0) d->had_compression = backup__member_has_xattr(member, COMPRESSION_XATTR);
     uint64_t bytes = measure_data(d, reader);
     if (is_backup && backup__member_has_parity(member)) {
@@ -79,7 +79,7 @@ int backup__demand_add(struct backup__demand *d, struct backup_job *job, int fd)
     if (!d->parity_volumes) d->parity_volumes = omap_new();
     job->progress.verifying = true;
     backup__reader_open(&reader, job, fd);
-    if (job->base_id && backup__reader_next(&reader)) subtract_removals(d, &reader);
+    if (job->archive.base_id && backup__reader_next(&reader)) subtract_removals(d, &reader);
     while (backup__reader_next(&reader)) {
         if (d->carried) backup__carried_note(d->carried, &reader);
         if (d->carried && !reader.repeated) backup__volumes_admit(d->carried->volumes, &reader.member);

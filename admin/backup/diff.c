@@ -5,15 +5,12 @@
 #include <sys/stat.h>
 
 #include "admin/backup/changes.h"
-#include "admin/backup/quotas.h"
 
 struct comparison {
     struct backup_job *job;
     struct backup__tree trees[2];
     struct buf start;
     struct slice scanned; /* the path of the current scan, below the start */
-    struct buf omitted;   /* if `omitting`, a volume of the older tree that the newer one omits, below the start */
-    bool omitting;
     backup_diff_fn *report;
     void *ctx;
 };
@@ -29,35 +26,14 @@ static bool is_same(const struct backup__member *older, const struct backup__mem
            (!(a->has_xattr || b->has_xattr) || slice_eq(buf_slice(&older->xattrs), buf_slice(&newer->xattrs)));
 }
 
-/* The newer tree may have the volume at another path. */
-static bool is_omitted(const struct comparison *c, const struct backup__member *older)
-{
-    const struct fs_snapshot *newer = c->job->snapshot;
-    return newer && backup__member_is_volume(older) &&
-           backup__quotas_unscheduled(c->job, older->attr.ino, fs_snapshot_tag(newer->id));
-}
-
-/* Takes each object of the older tree. Returns whether it lies within a volume that the newer tree omits. */
-static bool passes_over(struct comparison *c, const struct backup__member *older)
-{
-    struct buf path = backup__joined(c->scanned, buf_slice(&older->path));
-    const bool is_inside = c->omitting && kv_path_contains(buf_slice(&c->omitted), buf_slice(&path));
-    if (!is_inside && is_omitted(c, older)) {
-        buf_clear(&c->omitted);
-        put_bytes(&c->omitted, buf_slice(&path));
-        c->omitting = true;
-    }
-    buf_free(&path);
-    return is_inside;
-}
-
 static bool starts_in_omitted(const struct comparison *c)
 {
     bool found = false;
     for (struct slice above = buf_slice(&c->start); c->job->snapshot && !found && above.n;) {
         struct backup__member dir = {0};
         kv_path_last(&above);
-        found = above.n && backup__scan_top(c->job, c->trees[0], above, &dir) == 0 && is_omitted(c, &dir);
+        found = above.n && backup__scan_top(c->job, c->trees[0], above, &dir) == 0 &&
+                backup__tree_omits(c->job, c->trees[1], &dir);
         backup__member_free(&dir);
     }
     return found;
@@ -70,9 +46,11 @@ static void report_member(const struct comparison *c, enum backup_difference kin
     buf_free(&path);
 }
 
-static void compare(void *ctx, struct backup__member *older, struct backup__member *newer)
+/* The files of a volume that the older tree omits count as added. */
+static void compare(void *ctx, struct backup__pair *pair)
 {
-    if (older && passes_over(ctx, older) && !newer) return;
+    const struct backup__member *older = pair->older, *newer = pair->newer;
+    pair->skips_newer = false;
     if (!older)
         report_member(ctx, BACKUP_ADDED, newer);
     else if (!newer)
@@ -84,17 +62,12 @@ static void compare(void *ctx, struct backup__member *older, struct backup__memb
 /* A tree that lacks the path is not asked, because its scan would follow a renamed volume. */
 static void scan_below(struct comparison *c, enum backup_difference kind, struct slice below)
 {
-    struct backup__scan scan;
+    static const struct buf nothing;
+    struct backup__tree trees[2] = {c->trees[0], c->trees[1]};
     struct buf path = backup__joined(buf_slice(&c->start), below);
     c->scanned = below;
-    if (kind == BACKUP_CHANGED) {
-        backup__scan_both(c->job, c->trees, &path, compare, c);
-    } else {
-        backup__scan_open(&scan, c->job, c->trees[kind == BACKUP_ADDED], &path);
-        while (backup__scan_next(&scan))
-            compare(c, kind == BACKUP_ADDED ? NULL : &scan.member, kind == BACKUP_ADDED ? &scan.member : NULL);
-        backup__scan_close(&scan);
-    }
+    if (kind != BACKUP_CHANGED) trees[kind == BACKUP_REMOVED].picks = &nothing;
+    backup__scan_both(c->job, trees, &path, compare, c);
     buf_free(&path);
 }
 
@@ -141,6 +114,5 @@ int backup_diff(struct backup_job *job, const char *dir, backup_diff_fn *report,
     }
     if (err) backup__read_failed(job, err, &c.start);
     buf_free(&c.start);
-    buf_free(&c.omitted);
     return job->err;
 }

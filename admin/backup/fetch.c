@@ -11,7 +11,7 @@ void backup__fetch_add(struct backup__fetch *f, struct slice ranges)
 
 static void start_request(struct backup__fetch *f)
 {
-    struct kv_op op = {.code = KV_SNAPSHOT_READ, .off = f->session, .off2 = f->job->index};
+    struct kv_op op = {.code = KV_SNAPSHOT_READ, .off = f->session, .off2 = f->job->archive.index};
     struct buf ranges = {0};
     for (unsigned n = 0; n < KV_SNAPSHOT_RANGES_MAX && op.len < REQUEST_BYTES && f->requested < f->queue.n; n++) {
         struct kv_file_range *next = (struct kv_file_range *)(f->queue.p + f->requested);

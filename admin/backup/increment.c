@@ -95,23 +95,14 @@ static bool keeps_directory(struct backup__increment *plan, const struct backup_
     return !plan->replacing || path.n == 0;
 }
 
-/* Returns whether the older object is only missing because the newer tree omits its volume. */
-static bool is_omitted(struct backup__increment *plan, const struct backup__member *older,
-                       const struct backup__member *newer)
+/* An omitted volume keeps its files only where it has stayed. Elsewhere, the restore decides (carried.h). */
+static void compare(void *ctx, struct backup__pair *pair)
 {
-    if (!newer) return plan->omitting && kv_path_contains(buf_slice(&plan->omitted), buf_slice(&older->path));
-    const bool is_replaced = plan->replacing && kv_path_contains(buf_slice(&plan->replaced), buf_slice(&newer->path));
-    plan->omitting = older && S_ISDIR(older->attr.mode) && !is_replaced && backup__member_is_unscheduled(newer);
-    buf_clear(&plan->omitted);
-    if (plan->omitting) put_bytes(&plan->omitted, buf_slice(&newer->path));
-    return false;
-}
-
-static void compare(void *ctx, struct backup__member *older, struct backup__member *newer)
-{
+    const struct backup__member *older = pair->older, *newer = pair->newer;
     struct backup__increment *plan = ctx;
     bool directories = keeps_directory(plan, older, newer);
-    if (is_omitted(plan, older, newer)) return;
+    pair->skips_older &= directories && !plan->replacing;
+    pair->skips_newer = false;
     /* A new limit does not change the volume's directory. */
     if (newer && backup__member_is_volume(newer)) add_with_parents(plan, buf_slice(&newer->path));
     if (older && newer && backup__unchanged(&older->attr, &newer->attr) && !has_number(plan->linked, newer->attr.ino))
@@ -145,16 +136,20 @@ struct keeping {
     struct buf list;
 };
 
-static void note_older_path(void *ctx, struct backup__member *older, struct backup__member *newer)
+static void note_older_path(void *ctx, struct backup__pair *pair)
 {
+    const struct backup__member *older = pair->older;
+    pair->skips_older = false;
     struct keeping *k = ctx;
     if (older && has_number(k->damaged, older->attr.ino) && older->path.n <= OMAP_VALUE_MAX)
         omap_put(k->paths, slice_of(&older->attr.ino, sizeof older->attr.ino), buf_slice(&older->path));
 }
 
 /* The older version is the same inode, or else the file that had the same path. */
-static void list_kept(void *ctx, struct backup__member *older, struct backup__member *newer)
+static void list_kept(void *ctx, struct backup__pair *pair)
 {
+    const struct backup__member *older = pair->older, *newer = pair->newer;
+    pair->skips_newer = false;
     struct keeping *k = ctx;
     struct slice from;
     if (!newer || !has_number(k->damaged, newer->attr.ino)) return;
@@ -181,7 +176,6 @@ void backup__increment_free(struct backup__increment *plan)
 {
     buf_free(&plan->removed);
     buf_free(&plan->replaced);
-    buf_free(&plan->omitted);
     omap_free(plan->paths);
     omap_free(plan->linked);
 }

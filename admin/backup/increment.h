@@ -21,8 +21,6 @@ struct backup__increment {
     uint64_t bytes;      /* of the files to archive */
     struct buf replaced; /* if `replacing`, the directory being compared that is not the same volume in both trees */
     bool replacing;
-    struct buf omitted; /* if `omitting`, the last volume that only the newer tree omits */
-    bool omitting;
 };
 
 /* ---- the list ---- */

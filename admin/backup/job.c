@@ -46,8 +46,8 @@ void backup__warn_of_omitted(struct backup_job *job, struct buf *path)
 
 void backup__note_copied(struct backup_job *job, const struct fs_attr *attr, struct slice within)
 {
-    if (job->copied && S_ISREG(attr->mode) && attr->size)
-        omap_put(job->copied, slice_of(&attr->ino, sizeof attr->ino), within);
+    if (job->copy.copied && S_ISREG(attr->mode) && attr->size)
+        omap_put(job->copy.copied, slice_of(&attr->ino, sizeof attr->ino), within);
 }
 
 /* ---- requests ---- */

@@ -25,8 +25,8 @@ void backup__warn_of_omitted(struct backup_job *job, struct buf *path);
 
 /* Returns whether the job reads the directories of stopped nodes whose state is below this level. */
 bool backup__predates(const struct backup_job *job, enum format_level level);
-/* Adds a file of the snapshot to job->copied, which maps its u64 number to `within`. That is its path, or the path of a
- * directory above it that is copied as a whole, relative to the top. */
+/* Adds a file of the snapshot to job->copy.copied, which maps its u64 number to `within`. That is its path, or the path
+ * of a directory above it that is copied as a whole, relative to the top. */
 void backup__note_copied(struct backup_job *job, const struct fs_attr *attr, struct slice within);
 
 /* Sends a call with the job's timeout. */

@@ -8,7 +8,6 @@
 
 #include "admin/backup/coding.h"
 #include "base/format.h"
-#include "kv/exclusive.h"
 
 #define CHANGES_MAX      ((size_t)4 * KV_WINDOW)
 #define PROTECTION_BYTES (sizeof(uint64_t) + sizeof(uint8_t))
@@ -30,6 +29,7 @@ struct backup__inode {
     size_t in_flight;   /* its changes that have been sent or parked, and its files that have no name yet */
     unsigned refs;
     uint8_t final_flags;
+    enum backup__purpose purpose;
     /* A regular file has these until it gets its name. One that is being looked up has only the name. */
     struct backup__inode *parent;
     struct buf name;
@@ -79,7 +79,7 @@ int backup__restore_failed(struct backup_job *job, int err, const char *path)
         cause = "a program has just locked it; stop that program (see `quorumfs locks`), or add --force";
     if (err == -EBUSY)
         cause = "it is the pid file of a process that `quorumfs locks` shows and that must stop first, or its volume "
-                "has an exclusive mount, which `quorumfs volume list` shows; " KV_FREE_VOLUME_ADVICE;
+                "is held by a mount or command that `quorumfs volume list` shows";
     if (err == -EEXIST) cause = "a file of that name exists already, and restore never overwrites";
     if (err == -ENOTEMPTY) cause = "the archive also has a directory of that name, which is not empty";
     if (err == -ENOTDIR) cause = "its path goes through a file or through a symlink, which could leave the target";
@@ -115,6 +115,8 @@ struct backup__inode *backup__inode_hold(struct backup__inode *inode)
     if (inode) inode->refs++;
     return inode;
 }
+
+void backup__inode_set_purpose(struct backup__inode *inode, enum backup__purpose purpose) { inode->purpose = purpose; }
 
 static struct backup__inode *tracked_at(const struct backup__pipeline *p, const struct backup__path_key *key)
 {
@@ -310,7 +312,7 @@ static struct kv_op displace_op(const struct backup_job *job, struct slice name,
                           .name = name,
                           .off = saved->ino,
                           .off2 = saved->version,
-                          .flags = job->despite_locks ? KV_DESPITE_LOCKS : 0};
+                          .flags = job->copy.despite_locks ? KV_DESPITE_LOCKS : 0};
 }
 
 static void give_name(struct backup__inode *file)
@@ -398,7 +400,7 @@ static void on_listed(struct backup__inode *inode, struct slice names)
     while (names.n) {
         const struct slice name = slice_of(names.p, strnlen((const char *)names.p, names.n));
         /* A restore keeps this mark on a volume until its last increment has ended. */
-        const bool stays = inode->pipeline->job->base_id && slice_eq(name, slice_str(UNFINISHED_XATTR));
+        const bool stays = slice_eq(name, slice_str(UNFINISHED_XATTR));
         if (!stays && !(inode->keeps_labels && backup__xattr_is_label(name)))
             submit((struct change){.inode = inode, .order = AT_ONCE},
                    &(struct kv_op){.code = KV_REMOVEXATTR, .name = name});
@@ -408,6 +410,8 @@ static void on_listed(struct backup__inode *inode, struct slice names)
 
 static bool is_harmless(const struct change *change, int status)
 {
+    if (change->inode->purpose == PIPELINE_TRIES_DELETING)
+        return status == -EPERM || status == -ENOTEMPTY || status == -EBUSY || status == -ENOENT;
     switch (change->call.op.code) {
     case KV_SETFLAGS: /* A later member or an increment has removed the file. */
     case KV_UNLINK: /* The base of an increment has left out a damaged file, or a name was taken for a repeated one. */
@@ -442,8 +446,10 @@ static void on_reply(struct kv_call *call, const struct kv_reply *reply)
     struct change *change = call->arg;
     struct backup__inode *subject = change->entry ? change->entry : change->inode;
     struct backup_job *job = subject->pipeline->job;
-    if (reply->status < 0 && !is_harmless(change, reply->status))
-        backup__restore_failed(job, reply->status, subject->path);
+    const int err = reply->status < 0 && !is_harmless(change, reply->status) ? reply->status : 0;
+    if (err && subject->purpose != PIPELINE_RESTORES)
+        backup_fail(job, err, "cannot delete the files in " PATH_FORMAT ": %s", subject->path, err_text(err));
+    if (err) backup__restore_failed(job, err, subject->path);
     change->inode->in_flight--;
     if (!job->err) follow_up(change, reply);
     advance(change->inode);

@@ -40,6 +40,10 @@ void backup__pipeline_finish(struct backup__pipeline *pipeline);
 /* These functions return a reference for the caller to release. The path is for messages, and for tracking. */
 struct backup__inode *backup__inode_existing(struct backup__pipeline *pipeline, uint64_t ino, struct slice path);
 struct backup__inode *backup__inode_hold(struct backup__inode *inode);
+/* Decides how the failures of its changes count. With the last purpose, it is none if a flag or a volume keeps an
+ * object from being deleted. */
+enum backup__purpose { PIPELINE_RESTORES, PIPELINE_DELETES, PIPELINE_TRIES_DELETING };
+void backup__inode_set_purpose(struct backup__inode *inode, enum backup__purpose purpose);
 /* Submits a KV_MKNOD in `parent`. A new inode does not keep the ACLs and flags that it inherits. */
 struct backup__inode *backup__inode_create(struct backup__inode *parent, const struct kv_op *op, struct slice path);
 /* Gives `source` a further name once it has its first. With `may_fail`, a link that the source cannot take does not

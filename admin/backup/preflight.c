@@ -31,15 +31,15 @@ struct preflight {
 
 int backup__check_order(struct backup_job *job, const struct backup_input *inputs, size_t at, uint64_t previous_id)
 {
-    if (at == 0 && job->base_id)
+    if (at == 0 && job->archive.base_id)
         return backup_fail(job, -EINVAL,
                            PATH_FORMAT " is an increment; name its full backup and the earlier increments first",
                            inputs[0].name);
-    if (at > 0 && !job->base_id)
+    if (at > 0 && !job->archive.base_id)
         return backup_fail(job, -EINVAL,
                            PATH_FORMAT " is not an increment; name one full backup and then its increments",
                            inputs[at].name);
-    if (at > 0 && job->base_id != previous_id)
+    if (at > 0 && job->archive.base_id != previous_id)
         return backup_fail(job, -EINVAL,
                            PATH_FORMAT " does not continue " PATH_FORMAT
                                        "; an increment is missing, misordered or of another backup",
@@ -58,7 +58,7 @@ static int read_input(const struct preflight *p, size_t at, struct backup__deman
 {
     struct backup_job *job = p->job;
     int fd = p->inputs[at].fd;
-    uint64_t previous_id = job->id;
+    uint64_t previous_id = job->archive.id;
     off_t start = position_of(fd);
     if (start < 0)
         return backup_fail(
@@ -118,7 +118,8 @@ static uint64_t ask_retained(struct backup_job *job)
 static int check_volume(const struct preflight *p)
 {
     char needed[SIZE_TEXT_MAX], allowed[SIZE_TEXT_MAX];
-    uint64_t limit = p->df.limit.bytes, left = limit - min_u64(limit, p->df.used.bytes);
+    uint64_t limit = p->df.limit.bytes, left = limit;
+    if (!p->job->restore.before_replacing) left -= min_u64(limit, p->df.used.bytes);
     if (!limit || p->plain <= left) return 0;
     return backup_fail(p->job, -EDQUOT,
                        "nothing was restored, because the files do not fit: they need %s, and the volume's quota has "
@@ -128,20 +129,29 @@ static int check_volume(const struct preflight *p)
 
 static bool may_fit(const struct preflight *p, uint64_t bytes)
 {
-    const uint64_t space = p->df.avail + p->coding_gain;
+    const uint64_t space = p->df.avail + p->coding_gain + (p->job->restore.frees_space ? p->df.used.bytes : 0);
     return bytes <= space + space / HELD_FRACTION + HELD_BYTES + p->retained;
 }
 
+static bool fits_now(const struct preflight *p, uint64_t bytes) { return bytes <= p->df.avail; }
+
 /* The space of deleted files appears in `df` with a delay, so a refusal waits until that figure has stopped growing. */
-static void await_space(struct preflight *p, uint64_t dir, uint64_t bytes)
+static void await_space(struct preflight *p, uint64_t dir, uint64_t bytes,
+                        bool (*fits)(const struct preflight *, uint64_t))
 {
     uint64_t most = p->df.avail;
-    for (unsigned quiet_ms = 0; !p->job->err && !may_fit(p, bytes) && quiet_ms < SETTLE_MS; quiet_ms += POLL_MS) {
+    for (unsigned quiet_ms = 0; !p->job->err && !fits(p, bytes) && quiet_ms < SETTLE_MS; quiet_ms += POLL_MS) {
         backup__run_for(p->job, POLL_MS * NS_PER_MS);
         if (ask_free_space(p, dir) || p->df.avail < most + MIB) continue;
         most = p->df.avail;
         quiet_ms = 0;
     }
+}
+
+void backup__await_freed(struct backup_job *job, uint64_t dir)
+{
+    struct preflight p = {.job = job};
+    if (!job->err && !ask_free_space(&p, dir)) await_space(&p, dir, job->progress.total_bytes, fits_now);
 }
 
 static void check_disks(const struct preflight *p, bool compresses)
@@ -157,6 +167,8 @@ static void check_disks(const struct preflight *p, bool compresses)
         buf_printf(&text, "after `quorumfs compression on` they need %s", size_text(p->packed, size));
     else
         buf_printf(&text, "delete files or snapshots, or add a disk with `quorumfs disk add`");
+    if (p->job->restore.before_replacing && !p->job->restore.frees_space)
+        buf_printf(&text, ". With --no-undo, the restore uses the space of the present files, which are then lost");
     if (may_fit(p, bytes))
         backup__warn(p->job, "the files may not fit%s: %s",
                      p->retained ? ", and the leader may delete scheduled snapshots for them" : "",
@@ -176,14 +188,15 @@ bool backup__preflight(struct backup_job *job, const struct backup_input *inputs
     if (job->err || ask_free_space(&p, dir) || check_volume(&p)) return true;
     if (p.plain > p.df.avail) {
         p.retained = ask_retained(job);
+        if (demand.marked && !job->files_only && !job->restore.before_replacing) backup__offer_parity(job);
         p.coding_gain = backup__coding_gain(job, dir, demand.marked);
         p.packed = read_inputs(&p, true, NULL).peak;
     }
     bool compresses = kv_client_compression(job->kv) || demand.had_compression;
-    if (compresses) await_space(&p, dir, p.packed);
+    if (compresses) await_space(&p, dir, p.packed, may_fit);
     if (demand.had_compression && may_fit(&p, p.packed))
         compresses = backup__compression_restore(job, is_cluster_empty);
-    if (!compresses) await_space(&p, dir, p.plain);
+    if (!compresses) await_space(&p, dir, p.plain, may_fit);
     check_disks(&p, compresses);
     return true;
 }

@@ -9,6 +9,8 @@
  * only input is a stream. */
 bool backup__preflight(struct backup_job *job, const struct backup_input *inputs, size_t count, uint64_t dir,
                        bool is_cluster_empty, struct backup__carried *carried);
+/* Waits until the free space has stopped growing after a deletion, or holds all data of the archives. */
+void backup__await_freed(struct backup_job *job, uint64_t dir);
 /* The job describes inputs[at], and `previous_id` the input before it. Returns job->err. */
 int backup__check_order(struct backup_job *job, const struct backup_input *inputs, size_t at, uint64_t previous_id);
 

@@ -12,6 +12,7 @@
 #include "admin/backup/preflight.h"
 #include "admin/backup/quotas.h"
 #include "admin/backup/archive/reader.h"
+#include "admin/backup/remove.h"
 #include "admin/backup/volumes.h"
 #include "base/format.h"
 
@@ -31,6 +32,7 @@ struct restore {
     struct backup__carried carried;
     struct fs_attr target;
     bool hides_snapshots;
+    bool must_empty;                /* The target still has the files that the archive replaces. */
     struct buf stack;               /* the struct directory from the target down to the current one */
     struct buf path;                /* of the current directory */
     struct buf data;                /* of the next write */
@@ -49,9 +51,10 @@ static int find_target(struct restore *r, struct buf *dir, enum kv_path_mode mod
     if (!err) err = backup__walk(r->job, buf_slice(dir), mode, &r->target);
     if (err == -ENOENT && mode == KV_PATH_FIND) return 0;
     if (err && err != -ENOTDIR) return backup__restore_failed(r->job, err, backup__text(dir));
-    if (!err && S_ISDIR(r->target.mode) && r->target.size == 0) return 0;
+    if (!err && S_ISDIR(r->target.mode) && (r->target.size == 0 || r->must_empty)) return 0;
     return backup_fail(r->job, -EEXIST,
-                       PATH_FORMAT " is not an empty directory, and restore never overwrites; name a new one with --to",
+                       PATH_FORMAT " is not an empty directory, and restore never overwrites; name a new one with "
+                                   "--to, or replace a volume with --replace",
                        dir->n ? backup__text(dir) : "/");
 }
 
@@ -149,7 +152,8 @@ static uint64_t restore_data(struct restore *r, struct backup__inode *inode)
 static void restore_inode(struct restore *r, struct backup__inode *inode)
 {
     const struct fs_attr *attr = &r->reader->member.attr;
-    if (r->job->index && backup__member_is_volume(&r->reader->member) && backup__pipeline_drain(&r->pipeline) == 0)
+    if (r->job->archive.index && backup__member_is_volume(&r->reader->member) &&
+        backup__pipeline_drain(&r->pipeline) == 0)
         backup__volumes_restore(&r->volumes, &r->reader->member, backup__inode_number(inode));
     backup__inode_restore(inode, &r->reader->member, S_ISREG(attr->mode) && restore_data(r, inode) != attr->size);
 }
@@ -307,8 +311,8 @@ static void restore_member(struct restore *r, struct backup__member *member)
         backup__warn(r->job, "the archive's own '%s' hides the cluster's snapshots in mounts until you rename it",
                      KV_SNAPSHOTS_NAME);
     }
-    if (path.n == 0 && r->job->index) backup__quotas_collect(member, &r->quotas);
-    if (!r->reader->repeated && !r->job->index && path.n) remove_earlier(r, member, is_directory);
+    if (path.n == 0 && r->job->archive.index) backup__quotas_collect(member, &r->quotas);
+    if (!r->reader->repeated && !r->job->archive.index && path.n) remove_earlier(r, member, is_directory);
     if (!r->reader->repeated && backup__volumes_outdated(&r->volumes, member)) delete_volume(r, path);
     if (r->reader->repeated) {
         struct backup__inode *inode = find_restored(r, path);
@@ -317,12 +321,26 @@ static void restore_member(struct restore *r, struct backup__member *member)
     } else if (!is_directory || !probe(r->directories, path, false)) {
         create_member(r, member);
     } else if (enter(r, path) == 0) {
-        const bool implicit = path.n && r->job->index && backup__member_has_xattr(member, KV_SNAPSHOT_IMPLICIT);
+        const bool implicit = path.n && r->job->archive.index && backup__member_has_xattr(member, KV_SNAPSHOT_IMPLICIT);
         backup__inode_keep_time(current(r)->inode, &member->attr, implicit);
-        if (r->job->base_id) backup__inode_strip(current(r)->inode, !path.n && r->target.ino == r->volumes.around);
+        if (r->job->archive.base_id || (!path.n && r->job->restore.before_replacing))
+            backup__inode_strip(current(r)->inode, !path.n && r->target.ino == r->volumes.around);
         backup__inode_reset(current(r)->inode, S_IFDIR);
         restore_inode(r, current(r)->inode);
     }
+}
+
+/* This waits for the first member, so that a pipe which delivers no archive changes nothing. */
+static void empty_target(struct restore *r)
+{
+    struct buf path = backup__volumes_path(&r->volumes, slice_str(""));
+    r->must_empty = false;
+    backup__volumes_begin(&r->volumes);
+    check(r->job->err || r->volumes.around);
+    if (r->volumes.around != r->target.ino) backup_fail(r->job, -ESTALE, "the volume has just been replaced");
+    if (!r->job->err) backup__empty(r->job, r->target.ino, backup__text(&path));
+    if (r->job->restore.frees_space) backup__await_freed(r->job, r->target.ino);
+    buf_free(&path);
 }
 
 /* A stream has had no preflight, so its setting for compression is restored here. */
@@ -330,15 +348,18 @@ static void extract(struct restore *r, bool is_stream, bool was_empty)
 {
     buf_clear(&r->quotas);
     open_target(r);
-    if (r->job->base_id && backup__reader_next(r->reader)) apply_removals(r);
+    if (r->job->archive.base_id && backup__reader_next(r->reader)) apply_removals(r);
     while (backup__reader_next(r->reader)) {
         struct backup__member *member = &r->reader->member;
-        if (is_stream && r->job->index && member->path.n == 0 && backup__member_has_xattr(member, COMPRESSION_XATTR))
+        if (is_stream && r->job->archive.index && member->path.n == 0 &&
+            backup__member_has_xattr(member, COMPRESSION_XATTR))
             backup__compression_restore(r->job, was_empty);
         if (is_stream) backup__carried_note(&r->carried, r->reader);
         if (is_stream && !r->reader->repeated) backup__volumes_admit(&r->volumes, member);
+        if (!r->job->err && r->must_empty) empty_target(r);
         if (!r->job->err) restore_member(r, member);
     }
+    if (r->must_empty) backup_fail(r->job, -ENODATA, "nothing was restored, because the archive is empty");
     place_kept(r);
     while (r->stack.n) close_directory(r);
     backup__pipeline_drain(&r->pipeline);
@@ -352,18 +373,20 @@ int backup_restore(struct backup_job *job, const struct backup_input *inputs, si
     r.directories = xcalloc(FILTER_WORDS, sizeof(uint64_t));
     r.leaves = xcalloc(FILTER_WORDS, sizeof(uint64_t));
     r.carried.volumes = &r.volumes;
+    r.must_empty = job->restore.before_replacing;
+    check(!r.must_empty || !job->files_only);
     if (!backup__libarchive_load(job) && !backup__path_argument(job, dir, &target))
         find_target(&r, &target, KV_PATH_FIND);
     backup__volumes_open(&r.volumes);
     bool was_empty = is_cluster_empty(job);
     bool is_stream = !job->err && !backup__preflight(job, inputs, count, r.target.ino, was_empty, &r.carried);
-    backup__volumes_begin(&r.volumes);
+    if (!r.must_empty) backup__volumes_begin(&r.volumes);
     backup__pipeline_init(&r.pipeline, job, true);
     for (size_t at = 0; at < count && !job->err; at++) {
-        uint64_t previous_id = job->id;
+        uint64_t previous_id = job->archive.id;
         backup__reader_open(r.reader, job, inputs[at].fd);
         if (backup__check_order(job, inputs, at, previous_id) == 0 &&
-            (at > 0 || find_target(&r, &target, KV_PATH_CREATE) == 0))
+            (at > 0 || r.must_empty || find_target(&r, &target, KV_PATH_CREATE) == 0))
             extract(&r, is_stream, was_empty);
         backup__reader_close(r.reader);
     }

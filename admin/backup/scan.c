@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "admin/backup/archive/seal.h"
+#include "admin/backup/quotas.h"
 #include "kv/proto/changes.h"
 
 #define PAGE_BYTES ((uint64_t)256 * 1024)
@@ -235,6 +236,29 @@ int backup__compare_paths(const struct buf *a, const struct buf *b)
     return (a->n > b->n) - (a->n < b->n);
 }
 
+bool backup__tree_omits(struct backup_job *job, struct backup__tree tree, const struct backup__member *member)
+{
+    return tree.handle & KV_SNAPSHOT_NAMED && backup__member_is_volume(member) &&
+           backup__quotas_unscheduled(job, member->attr.ino, fs_snapshot_tag((uint32_t)tree.handle));
+}
+
+/* `there` is what the tree has at the member's path. If that is the same volume, it saves a query. */
+static bool omits(const struct backup__scan *s, const struct backup__member *member, const struct backup__member *there)
+{
+    if (member && there && there->attr.ino == member->attr.ino) return backup__member_is_unscheduled(there);
+    return member && backup__tree_omits(s->job, s->tree, member);
+}
+
+static bool next_beyond(struct backup__scan *s, bool skips_entries)
+{
+    struct buf dir = skips_entries ? backup__joined(buf_slice(&s->member.path), slice_str("")) : (struct buf){0};
+    bool found = backup__scan_next(s);
+    while (found && skips_entries && kv_path_contains(buf_slice(&dir), buf_slice(&s->member.path)))
+        found = backup__scan_next(s);
+    buf_free(&dir);
+    return found;
+}
+
 int backup__scan_both(struct backup_job *job, const struct backup__tree trees[2], struct buf *path,
                       backup__pair_fn *visit, void *ctx)
 {
@@ -242,14 +266,19 @@ int backup__scan_both(struct backup_job *job, const struct backup__tree trees[2]
     backup__scan_open(&older, job, trees[0], path);
     backup__scan_open(&newer, job, trees[1], path);
     bool has_older = backup__scan_next(&older), has_newer = backup__scan_next(&newer);
-    if (!has_older && !has_newer && !trees[0].picks)
+    if (!has_older && !has_newer && !trees[0].picks && !trees[1].picks)
         backup_fail(job, -ENOENT, "neither tree has " PATH_FORMAT "; give the path from the root of the cluster",
                     backup__text(path));
     while ((has_older || has_newer) && !job->err) {
         int order = !has_older ? 1 : !has_newer ? -1 : backup__compare_paths(&older.member.path, &newer.member.path);
-        visit(ctx, order <= 0 ? &older.member : NULL, order >= 0 ? &newer.member : NULL);
-        if (order <= 0) has_older = backup__scan_next(&older);
-        if (order >= 0) has_newer = backup__scan_next(&newer);
+        struct backup__pair pair = {.older = order <= 0 ? &older.member : NULL,
+                                    .newer = order >= 0 ? &newer.member : NULL};
+        pair.skips_older = omits(&newer, pair.older, pair.newer);
+        pair.skips_newer = omits(&older, pair.newer, pair.older);
+        visit(ctx, &pair);
+        check((pair.older || !pair.skips_older) && (pair.newer || !pair.skips_newer));
+        if (order <= 0) has_older = next_beyond(&older, pair.skips_older);
+        if (order >= 0) has_newer = next_beyond(&newer, pair.skips_newer);
     }
     backup__scan_close(&older);
     backup__scan_close(&newer);

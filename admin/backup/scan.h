@@ -67,9 +67,18 @@ int backup__scan_top(struct backup_job *job, struct backup__tree tree, struct sl
 
 /* Compares two paths in the order of a scan. */
 int backup__compare_paths(const struct buf *a, const struct buf *b);
-/* Calls `visit` for each path of either tree, in the order of a scan. The argument for a tree that lacks it is NULL.
- * Unless they are restricted, at least one of the trees must have `path`. */
-typedef void backup__pair_fn(void *ctx, struct backup__member *older, struct backup__member *newer);
+/* One path of two trees. */
+struct backup__pair {
+    struct backup__member *older, *newer; /* NULL if that tree lacks the path */
+    /* That side is the root of a volume whose files the other tree omits, under whatever path. The walk then skips the
+     * entries below it on that side. The visitor may change these two. */
+    bool skips_older, skips_newer;
+};
+/* Returns whether the tree omits the files of the volume whose root is that member of another tree. */
+bool backup__tree_omits(struct backup_job *job, struct backup__tree tree, const struct backup__member *member);
+/* Calls `visit` for each path of either tree, in the order of a scan. Unless they are restricted, at least one of the
+ * trees must have `path`. */
+typedef void backup__pair_fn(void *ctx, struct backup__pair *pair);
 int backup__scan_both(struct backup_job *job, const struct backup__tree trees[2], struct buf *path,
                       backup__pair_fn *visit, void *ctx);
 /* Returns whether an object has neither been replaced nor changed. */

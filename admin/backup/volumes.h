@@ -20,20 +20,17 @@ struct backup__volumes {
     struct backup__destination *destination;
     uint64_t around;       /* the volume that existed before, if the restore has marked it */
     bool was_finished;     /* before the restore */
+    bool lacks_files;      /* The last archive that has been admitted omits the files of its top directory. */
     bool stays_unfinished; /* That volume is the target, and the archive has it as unfinished. */
 };
 
 bool backup__member_has_parity(const struct backup__member *member); /* It is the root of a parity volume. */
-bool backup__is_in_parity_volume(struct backup_job *job, uint64_t ino);
-
-/* Returns whether UNFINISHED_XATTR fits beside the attributes of the member. */
-bool backup__has_room_for_mark(const struct backup__member *member);
 
 /* Call this first, also if the job has failed. */
 void backup__volumes_open(struct backup__volumes *volumes);
 /* Makes the job fail if the restore would lose the member's volume or its settings (volume_fit.h). */
 void backup__volumes_admit(struct backup__volumes *volumes, const struct backup__member *member);
-/* Call it before the first change, also if the job has failed. */
+/* Call it before the first change. */
 void backup__volumes_begin(struct backup__volumes *volumes);
 /* Makes the directory `ino` a volume, or notes new limits for one. The member is a volume, no change is in flight, and
  * a directory that is not yet a volume must still be empty. */

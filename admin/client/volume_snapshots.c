@@ -3,6 +3,8 @@
 
 #include <stdlib.h>
 
+#include "admin/client/requests.h"
+
 int volume_snapshots_decode(struct volume_snapshots *list)
 {
     struct reader in = reader_of(buf_slice(&list->reply));
@@ -40,7 +42,7 @@ void volume_snapshots_merge(const struct volume_snapshots *own, const struct fs_
     for (size_t i = 0, k = 0; i < own->history.count || k < count;) {
         const bool is_own = k == count || (i < own->history.count && own->all[i].id < of_cluster[k].id);
         const struct fs_snapshot *next = is_own ? &own->all[i++] : &of_cluster[k++];
-        if (is_own || !volume_snapshots_find(own, next->name)) buf_append(out, next, sizeof *next);
+        buf_append(out, next, sizeof *next);
     }
 }
 
@@ -66,6 +68,36 @@ int volume_snapshots_fetch_volumes(struct cli_client *client, uint64_t timeout_m
         if (!err) put_bytes(histories, buf_slice(&page));
     } while (!err && page.n);
     buf_free(&page);
+    return err;
+}
+
+static int search_lists(struct cli_requests *lists, struct slice name, struct volume_snapshots *out)
+{
+    int err = 0;
+    cli_requests_wait(lists);
+    for (struct cli_request *r = lists->all; r < lists->all + lists->n && !err && !out->all; r++) {
+        put_bytes(&out->reply, buf_slice(&r->data));
+        err = r->status < 0 ? r->status : volume_snapshots_decode(out);
+        if (err || !volume_snapshots_find(out, name)) volume_snapshots_free(out);
+    }
+    cli_requests_clear(lists);
+    return err;
+}
+
+int volume_snapshots_search(struct cli_client *client, uint64_t timeout_ms, struct slice name,
+                            struct volume_snapshots *out)
+{
+    struct cli_requests lists = {.client = client, .timeout_ms = timeout_ms};
+    struct kv_volume_history history;
+    struct buf histories = {0};
+    int err = volume_snapshots_fetch_volumes(client, timeout_ms, &histories);
+    *out = (struct volume_snapshots){0};
+    for (struct reader in = reader_of(buf_slice(&histories));
+         !err && !out->all && kv_volume_history_next(&in, &history);) {
+        cli_requests_add(&lists, &(struct kv_op){.code = KV_VSNAP_LIST, .ino = history.volume}, NULL);
+        if (lists.n == CLI_REQUESTS_MAX || !reader_left(&in)) err = search_lists(&lists, name, out);
+    }
+    buf_free(&histories);
     return err;
 }
 
@@ -117,7 +149,8 @@ const char *volume_snapshots_explain(int err)
         return "all volumes together can have 10000 snapshots, including all that their schedules keep; see "
                "`quorumfs snapshot list`";
     case QE_STANDBY:
-        return "a standby or a demoted cluster neither takes nor schedules snapshots of volumes; see `quorumfs status`";
+        return "a standby or a demoted cluster takes no manual snapshots of volumes, and a demoted one has no "
+               "schedules; see `quorumfs status`";
     default:
         return NULL;
     }

@@ -13,22 +13,23 @@ struct volume_snapshots {
 };
 
 /* Loads the snapshots of a volume. If `volume` is 0, it is the one that has or would have the path, such as "/a/b". If
- * there is none, or if the cluster is too old to have such snapshots, the result is empty and history.volume is 0. The
- * caller frees the result in any case. */
+ * there is none, the result is empty and history.volume is 0. The caller frees the result in any case. */
 int volume_snapshots_fetch(struct cli_client *client, uint64_t timeout_ms, uint64_t volume, const char *path,
                            struct volume_snapshots *out);
 /* Completes a list of which only the reply to a VSNAP_LIST has been set. */
 int volume_snapshots_decode(struct volume_snapshots *list);
 /* Returns NULL if the volume has no snapshot of that name. */
 const struct fs_snapshot *volume_snapshots_find(const struct volume_snapshots *list, struct slice name);
-/* Appends a struct fs_snapshot for each snapshot of the volume, and for each of the cluster's whose name is not among
- * them, oldest first. */
+/* Appends a struct fs_snapshot for each snapshot of the volume and of the cluster, oldest first. */
 void volume_snapshots_merge(const struct volume_snapshots *own, const struct fs_snapshot *of_cluster, size_t count,
                             struct buf *out);
 void volume_snapshots_free(struct volume_snapshots *list);
 /* Appends each volume that has snapshots or a schedule, in the format of kv_volume_history_next(). */
 int volume_snapshots_fetch_volumes(struct cli_client *client, uint64_t timeout_ms, struct buf *histories);
-/* Finds a volume in that result. It is all zero if the volume has neither. */
+/* Loads the snapshots of a volume that has one of this name. The result is empty if no volume has one. */
+int volume_snapshots_search(struct cli_client *client, uint64_t timeout_ms, struct slice name,
+                            struct volume_snapshots *out);
+/* Finds a volume in the result of volume_snapshots_fetch_volumes(). It is all zero if that lacks it. */
 struct kv_volume_history volume_snapshots_history_of(struct slice histories, uint64_t volume);
 
 /* Takes a manual snapshot, and stores its id in reply->off. The name may be empty. `silent` may be NULL; it receives

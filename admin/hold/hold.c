@@ -135,20 +135,6 @@ const char *holds_why(struct holds *holds)
 
 /* ---- holding ---- */
 
-static bool can_hold(const struct holds *h) { return kv_client_level(h->client) >= LEVEL_0_13; }
-
-static int refuse_if_mounted(struct holds *h, uint64_t volume)
-{
-    struct kv_volume_holder holder;
-    const int err = ask(
-        h, (struct kv_op){.code = KV_VOLUME_LIST, .ino = volume - 1, .flags = KV_VOLUME_HOLDERS | KV_VOLUME_ONLY_ONE});
-    struct reader in = reader_of(buf_slice(&h->reply));
-    if (err || can_hold(h) || !kv_volume_holder_next(&in, &holder) || holder.volume != volume) return err;
-    buf_printf(&h->why, "the volume /%s has the exclusive mount '%s'; " KV_FREE_VOLUME_ADVICE,
-               text_show(holder.key).text, text_show(holder.mount).text);
-    return h->status = -EBUSY;
-}
-
 static bool is_wanted(void *holds) { return true; }
 
 static void on_takeover(void *holds, const struct kv_takeover_result *result)
@@ -161,9 +147,6 @@ static void on_takeover(void *holds, const struct kv_takeover_result *result)
 
 int holds_take(struct holds *holds, uint64_t volume)
 {
-    /* A client learns the level from its first reply. */
-    const int err = can_hold(holds) ? 0 : refuse_if_mounted(holds, volume);
-    if (err || !can_hold(holds)) return err;
     begin(holds);
     kv_takeover_start(&(struct kv_takeover_config){.clock = io_clock(holds->loop),
                                                    .client = holds->client,
@@ -177,16 +160,15 @@ int holds_take(struct holds *holds, uint64_t volume)
 int holds_release(struct holds *holds, uint64_t volume)
 {
     struct buf data = {0};
-    const int err = holds->heartbeat ? ask(holds, kv_op_volume_release(volume, &data)) : 0;
+    const int err = ask(holds, kv_op_volume_release(volume, &data));
     buf_free(&data);
     return err;
 }
 
-/* If the level has risen since holds_take(), the volume is not held. */
 static int mark(struct holds *h, uint64_t volume, struct slice advice)
 {
     advice.n = min_u64(advice.n, FS_VOLUME_ADVICE_MAX);
-    return h->heartbeat ? ask(h, (struct kv_op){.code = KV_VOLUME_MARK, .ino = volume, .data = advice}) : 0;
+    return ask(h, (struct kv_op){.code = KV_VOLUME_MARK, .ino = volume, .data = advice});
 }
 
 int holds_begin(struct holds *holds, uint64_t volume, const char *advice)

@@ -131,9 +131,11 @@ void placement_print_parity(FILE *to, const struct cluster_facts *f, const struc
         fprintf(to, ", %s %" PRIu32 " data columns and %s", codes.differ ? "aiming at" : "with", parity->columns,
                 counted(kv_parity_columns(setting, status->effective), "parity column", "parity columns").text);
     else if (preview_may_lower_parities(setting, f->voters, status->effective))
-        fputs(", but unused, because its parity columns are too many for these members; `quorumfs parity on --volumes` "
-              "chooses fewer",
+        fputs(", but unused, because its parity columns are too many for these members; the leader chooses "
+              "fewer when all members are up",
               to);
+    else if (setting->volume_parities && copies_storage_members(status) <= BAND_K_MIN)
+        fputs(", but unused, because the cluster cannot code yet with fewer than 3 storage members", to);
     else if (setting->on)
         fputs(", but unused, because it gains nothing with these members and copies", to);
     if (setting->columns) fprintf(to, " (--columns %" PRIu32 ")", setting->columns);

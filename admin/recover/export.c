@@ -26,7 +26,8 @@ struct exporter {
     struct buf snapshots;  /* struct fs_snapshot */
     char *path, *snapshot; /* The path is normalized, and the name may be NULL. */
     struct at_risk damaged;
-    bool is_of_cluster;  /* The path has led through the cluster's .snapshots, where no volume hides a name. */
+    bool is_of_cluster;  /* The path has led through the cluster's .snapshots. */
+    bool is_of_volume;   /* It has led through a .snapshots further down. */
     bool is_fixed_state; /* The snapshot has been named, so later entries do not matter. */
     bool lacks_changes, is_inconsistent;
 };
@@ -164,6 +165,30 @@ static void take_standby_path(struct exporter *e, const struct fs_snapshot *all,
     memmove(e->path, e->path + strlen(e->path) - rest.n, rest.n + 1);
 }
 
+/* With a snapshot of that name, the path may lead through the .snapshots of a volume. */
+static void take_volume_path(struct exporter *e, const struct fs_snapshot *all, size_t count)
+{
+    char *list = strstr(e->path, "/" KV_SNAPSHOTS_NAME "/");
+    if (!list) return;
+    struct slice rest = slice_str(list + strlen("/" KV_SNAPSHOTS_NAME "/"));
+    const struct slice name = kv_path_next(&rest);
+    for (size_t i = 0; i < count; i++) e->is_of_volume |= all[i].volume && slice_eq(name, all[i].name);
+    if (!e->is_of_volume) return;
+    e->snapshot = str_printf("%.*s", (int)name.n, (const char *)name.p);
+    memmove(list, name.p + name.n, strlen((const char *)name.p + name.n) + 1);
+}
+
+static int refuse_rivals(const struct exporter *e, const struct fs_snapshot *all, size_t count)
+{
+    char date[IO_DATE_MAX];
+    fail(EXIT_FAILED, "two snapshots are named '%s'; lead --path through the .snapshots of one:", e->snapshot);
+    for (size_t i = 0; i < count; i++)
+        if (slice_eq(all[i].name, slice_str(e->snapshot)))
+            fprintf(stderr, "  %s  %s/" KV_SNAPSHOTS_NAME "/%s\n", io_date(all[i].time / (int64_t)NS_PER_S, date),
+                    all[i].volume ? "VOLUME" : "", text_show(all[i].name).text);
+    return EXIT_FAILED;
+}
+
 static int choose_snapshot(struct exporter *e)
 {
     char date[IO_DATE_MAX];
@@ -172,6 +197,7 @@ static int choose_snapshot(struct exporter *e)
     const struct fs_snapshot *all = (const struct fs_snapshot *)e->snapshots.p;
     size_t count = e->snapshots.n / sizeof *all;
     bool is_standby = kv_offline_is_standby(e->data.target->state, &latest);
+    if (!e->snapshot) take_volume_path(e, all, count);
     if (is_standby && !e->snapshot) take_standby_path(e, all, count);
     if (!is_standby && !e->snapshot) return EXIT_OK;
     bool wants_latest = is_standby && (!e->snapshot || strcmp(e->snapshot, KV_STANDBY_LATEST) == 0);
@@ -179,7 +205,10 @@ static int choose_snapshot(struct exporter *e)
     for (size_t i = 0; i < count; i++)
         if (wants_latest ? all[i].id == latest : slice_eq(all[i].name, slice_str(e->snapshot)))
             e->job->snapshot = &all[i];
-    if (e->job->snapshot) return EXIT_OK;
+    const struct fs_snapshot *found = e->job->snapshot;
+    if (found && found->volume && !e->is_of_volume && kv_offline_has_rival(e->data.target->state, found))
+        return refuse_rivals(e, all, count);
+    if (found) return EXIT_OK;
     if (wants_latest) return fail(EXIT_FAILED, "this standby had not completed its first copy");
     fail(EXIT_FAILED, "there is no snapshot named '%s'; %s has %s", e->snapshot, e->data.target->dir,
          count ? "these:" : "none");
@@ -241,7 +270,8 @@ static void left_out(struct backup_offline *offline, struct slice path)
 static int load_state(struct exporter *e, bool newest)
 {
     const struct survivor *best = e->data.target;
-    if (recover_prepare(&e->data, newest || e->snapshot)) return EXIT_FAILED;
+    if (recover_prepare(&e->data, newest || e->snapshot || strstr(e->path, "/" KV_SNAPSHOTS_NAME "/")))
+        return EXIT_FAILED;
     bool has_dropped = recover_show_dropped(best);
     if (choose_snapshot(e)) return EXIT_FAILED;
     if (!e->options.quiet) show_state(e);
@@ -297,7 +327,7 @@ int export_check_share(struct exporter *e)
     struct recover_data *d = &e->data;
     struct at_risk damaged = {0};
     const char *dir = d->target->dir;
-    const int failure = e->job->skip_damaged ? EXIT_PARTIAL : EXIT_FAILED;
+    const int failure = e->job->archive.skip_damaged ? EXIT_PARTIAL : EXIT_FAILED;
     notice("warning: %s has only a share of the data with parity, and cannot give those files back by itself. To check "
            "the files, give at least %u directories to --from-survivor",
            dir, recover_columns_needed(d));
@@ -357,10 +387,11 @@ static void refuse_loss(struct exporter *e)
 int export_write(struct exporter *e, int fd, bool compress)
 {
     struct backup_job *job = e->job;
-    bool is_refused = e->lacks_changes && !job->skip_damaged;
+    bool is_refused = e->lacks_changes && !job->archive.skip_damaged;
     e->data.cancelled = &job->err;
     if (!is_refused) backup_create(job, e->path, fd, compress);
-    if (is_refused || (job->err == -EIO && e->reader.met_loss && !job->skip_damaged && !job->stuck)) refuse_loss(e);
+    if (is_refused || (job->err == -EIO && e->reader.met_loss && !job->archive.skip_damaged && !job->archive.stuck))
+        refuse_loss(e);
     check_snapshots(e);
     e->data.cancelled = NULL;
     return job->err;

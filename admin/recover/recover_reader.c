@@ -70,6 +70,7 @@ struct recover_reader recover_reader_of(struct recover_data *data)
     const struct survivor *s = data->target;
     const struct backup_offline offline = {.level = kv_offline_level(s->state),
                                            .index = s->fork.last,
+                                           .time = kv_offline_time(s->state),
                                            .compression = kv_offline_compression(s->state),
                                            .start = start,
                                            .finish = finish};

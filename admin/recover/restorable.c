@@ -47,26 +47,33 @@ static struct history *history_at(const struct search *s, size_t position)
     return position < s->histories.n / sizeof(void *) ? ((struct history **)s->histories.p)[position] : NULL;
 }
 
-/* Only a path in the cluster's .snapshots reaches a snapshot whose name the volume has used too. */
-static bool is_hidden(const struct history *history, const struct fs_snapshot *snapshot)
+/* Returns whether only its path in .snapshots names the snapshot, because another one has the same name. */
+static bool needs_path(const struct history *history, const struct fs_snapshot *snapshot)
 {
-    return !snapshot->volume && volume_snapshots_find(&history->own, snapshot->name);
+    const struct fs_snapshot *all = (const struct fs_snapshot *)history->all.p;
+    for (size_t i = 0; i < history->all.n / sizeof *all; i++)
+        if (all[i].id != snapshot->id && slice_eq(all[i].name, snapshot->name))
+            return !snapshot->volume || !kv_snapshots_are_twins(snapshot, &all[i]);
+    return false;
 }
 
 static void set_snapshot(struct search *s, struct restorable_file *file, const struct fs_snapshot *snapshot)
 {
+    struct buf name = {0};
     const struct slice volume = history_at(s, file->history)->own.history.key;
     if (snapshot->volume) file->volume = str_printf("%.*s", (int)volume.n, (const char *)volume.p);
     file->snapshot = snapshot->id;
-    omap_put(s->list->by_path, key_of(&(uint64_t){hash64(0, file->path, strlen(file->path))}), snapshot->name);
+    if (needs_path(history_at(s, file->history), snapshot))
+        buf_printf(&name, "%s%s/" KV_SNAPSHOTS_NAME "/", file->volume ? "/" : "", file->volume ? file->volume : "");
+    put_bytes(&name, snapshot->name);
+    omap_put(s->list->by_path, key_of(&(uint64_t){hash64(0, file->path, strlen(file->path))}), buf_slice(&name));
+    buf_free(&name);
 }
 
 static void note_version(struct search *s, uint64_t ino, const struct fs_snapshot *snapshot, const char *path)
 {
     struct buf row = {0};
     buf_append(&row, (const void *)&snapshot, sizeof(void *));
-    if (is_hidden(s->history, snapshot))
-        buf_printf(&row, KV_SNAPSHOTS_NAME "/%.*s/", (int)snapshot->name.n, (const char *)snapshot->name.p);
     buf_append(&row, path, strlen(path) + 1);
     if (row.n <= OMAP_VALUE_MAX) omap_put(s->versions, key_of(&ino), buf_slice(&row));
     buf_free(&row);
@@ -115,7 +122,7 @@ static void search_path(void *search, const struct kv_at_risk *record)
     const struct fs_snapshot *snapshot = is_found ? backup_snapshot_of(&h, version.age) : NULL;
     /* After a rotation of names, the path has another file in the snapshot. */
     if (snapshot && (version.attr.ino == now.ino || !backup_has_moved(s->job, snapshot, now.ino, path))) {
-        if (!is_hidden(s->history, snapshot)) set_snapshot(s, &file, snapshot);
+        set_snapshot(s, &file, snapshot);
         note_version(s, now.ino, snapshot, path);
     }
     buf_append(&s->files, &file, sizeof file);

@@ -2,11 +2,13 @@
 
 - `batches` compares each command with one that does the same work in batches, so the ratios should be near 1.
 - `clones` compares a clone of 100,000 files with `cp -a`, and counts the queries of a rollback of one change.
+- `volumes` compares `restore --replace` with `restore`, `volume delete --recursive` with `rm -rf`, and two imports.
 - `floor` unpacks and removes a tree in the default mode, on a follower's and on the leader's host.
 - `databases` runs SQLite, PostgreSQL and warm reads on exclusive mounts."""
 import argparse
 import contextlib
 import dataclasses
+import json
 import statistics
 from collections.abc import Generator, Iterator
 from pathlib import Path
@@ -18,11 +20,12 @@ from .quorumfs import TcpQuorumfs
 from .report import markdown, number
 from .system import AS_USER, USER, Settings, System, admit_user
 
-ROWS = ["batches", "clones", "floor", "databases"]
+ROWS = ["batches", "clones", "volumes", "floor", "databases"]
 SYSTEMS: dict[str, type[System]] = {"tls": TcpQuorumfs, "moosefs": MooseFS}
 LEADER, FOLLOWER, CLIENT = 1, 2, 4
 FILES, CLONED_FILES = 1000, 100_000
 CLONE_SHARE_MAX, ROLLBACK_QUERIES_MAX = 0.2, 50
+REPLACE_COMMITS_MAX, DELETE_SHARE_MAX, IMPORTED_VOLUMES = 2, 0.2, 4000
 EXCLUSIVE = ("exclusive", "exclusive,writeback", "exclusive,writeback,pagecache")
 AS_OWNER = " ".join(AS_USER)
 
@@ -94,6 +97,45 @@ def clones(system: TcpQuorumfs, files: int) -> str:
                            ("`volume rollback` of one change", rollback, "-", "-"),
                            ("The same with `--no-undo`", bare, f"{bare.queries} queries",
                             f"{ROLLBACK_QUERIES_MAX}")])])
+
+
+def import_volumes(system: TcpQuorumfs, first: int, last: int) -> Counts:
+    options: dict[str, object] = {"user_quotas": True, "snapshots": True, "scheduled_snapshots": True,
+                                  "exclusive": False}
+    options["directories"] = [{"mode": 0o755, "uid": 0, "gid": 0}]
+    rows = [{**options, "path": f"/v{n}"} for n in range(first, last)]
+    document = {**json.loads((system.root / "none.json").read_text()), "volumes": rows}
+    (system.root / "volumes.json").write_text(json.dumps(document))
+    return count(system, "$Q volume import <volumes.json", FOLLOWER)
+
+
+def volumes(system: TcpQuorumfs, files: int, imported: int) -> str:
+    write_archive(system.root / "volume.tar", tree(files))
+    shell(system, "$Q volume create /one; $Q volume create /two; $Q volume export >none.json", FOLLOWER)
+    plain = count(system, "$Q restore --to /one volume.tar", FOLLOWER)
+    shell(system, "$Q restore --to /two volume.tar", FOLLOWER)
+    replace = count(system, "$Q restore --replace --to /one volume.tar", FOLLOWER)
+    system.mount(system.point, FOLLOWER)
+    remove = count(system, "rm -rf mnt/two/*", FOLLOWER)
+    delete = count(system, "$Q volume delete --recursive --yes /one", FOLLOWER)
+    system.unmount(system.point)
+    quarter = imported // 4
+    first = import_volumes(system, 0, quarter)
+    import_volumes(system, quarter, 3 * quarter)
+    last = import_volumes(system, 3 * quarter, 4 * quarter)
+    return markdown([[f"{files:,} files", "Milliseconds", "Processor ms", "Commits", "Result", "Target"],
+                     *([title, *(f"{value:,.0f}" for value in (cost.ms, cost.processor_ms, cost.commits)),
+                        result, target]
+                       for title, cost, result, target in [
+                           ("`restore`", plain, "-", "-"),
+                           ("`restore --replace`", replace, f"{replace.commits / plain.commits:.2f} of those commits",
+                            f"{REPLACE_COMMITS_MAX}"),
+                           ("`rm -rf`", remove, "-", "-"),
+                           ("`volume delete --recursive`", delete, f"{delete.ms / remove.ms:.3f} of that time",
+                            f"{DELETE_SHARE_MAX}"),
+                           (f"`volume import` of the first {quarter:,} volumes", first, "-", "-"),
+                           (f"The same after {3 * quarter:,}", last,
+                            f"{last.processor_ms / max(first.processor_ms, 1):.1f} of that processor time", "1")])])
 
 
 def floor(system: System, files: int, rounds: int, samples: Samples) -> None:
@@ -175,6 +217,9 @@ def measure(args: argparse.Namespace, root: Path, settings: Settings) -> Iterato
                     yield batches(system, files)
                 if "clones" in args.rows and isinstance(system, TcpQuorumfs):
                     yield clones(system, max(20, int(CLONED_FILES * args.scale)))
+                if "volumes" in args.rows and isinstance(system, TcpQuorumfs):
+                    yield volumes(system, max(20, int(CLONED_FILES * args.scale)),
+                                  min(IMPORTED_VOLUMES, max(20, int(IMPORTED_VOLUMES * args.scale))))
                 if "floor" in args.rows:
                     floor(system, files // 5, args.rounds or 3, samples)
                 if "databases" in args.rows:

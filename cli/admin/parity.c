@@ -231,7 +231,8 @@ static int change(struct admin *j, const struct parity_args *a, struct kv_copies
     const struct budget *b = &in.census.budget;
     const bool on = a->wanted.on;
     const struct forecast_change proposal = {.settings = &settings, .ages = on};
-    if (!on && !settings.parity.on && !a->dry_run) return EXIT_OK;
+    if (!on && !settings.parity.on && !a->dry_run) /* A new volume with --parity then leaves it off. */
+        return copies_change(j, kv_op_parity_set(settings.parity), "the parity", a->timeout_ms);
     const bool sets_scope = a->volumes || (a->all && settings.parity.volume_parities);
     settings.parity = wanted_parity(a, b);
     int code = on ? check_scope(a, b) : EXIT_OK;

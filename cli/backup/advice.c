@@ -20,9 +20,10 @@ static void put_word(struct line *l, const char *word)
     (l->for_others ? text_shell_inline : text_shell_quote)(&l->text, word);
 }
 
-static void put_name(struct line *l, const struct fs_snapshot *snapshot)
+/* Without a catalog, the command says itself whose snapshot it means. */
+static void put_name(struct line *l, const struct catalog *catalog, const struct fs_snapshot *snapshot)
 {
-    char *name = str_printf("%.*s", (int)snapshot->name.n, (const char *)snapshot->name.p);
+    char *name = catalog_name(catalog ? catalog : &(struct catalog){0}, snapshot);
     put_word(l, name);
     free(name);
 }
@@ -41,7 +42,8 @@ static void put_client_options(struct line *l)
 static char *live_path(const struct choice *choice)
 {
     if (!choice->in_snapshots) return str_printf("%s%s", choice->given[0] == '-' ? "./" : "", choice->given);
-    char *absolute = realpath(choice->given, NULL), *part = str_printf("/.snapshots/%s", choice->from);
+    char *absolute = realpath(choice->given, NULL),
+         *part = str_printf("/.snapshots/%.*s", (int)choice->from->name.n, (const char *)choice->from->name.p);
     const char *given = absolute && !strstr(choice->given, part) ? absolute : choice->given, *at = strstr(given, part);
     const char *rest = at ? at + strlen(part) : "";
     char *path =
@@ -64,7 +66,7 @@ static void put_command(struct line *l, const struct choice *first, const struct
     const struct rollback *r = l->rollback;
     buf_printf(&l->text, "%squorumfs %s", l->text.n ? " && " : "",
                r->of_volume ? "volume rollback" : "undelete --replace");
-    if (r->resolver->job->despite_locks) put_word(l, "--force");
+    if (r->resolver->job->copy.despite_locks) put_word(l, "--force");
     if (r->no_verify) put_word(l, "--no-verify");
     if (l->no_undo) put_word(l, "--no-undo");
     put_client_options(l);
@@ -72,10 +74,10 @@ static void put_command(struct line *l, const struct choice *first, const struct
         if (r->absolute || l->for_others) put_word(l, "--absolute");
         if (from->name.p[0] == '-') put_word(l, "--");
         put_path(l, first);
-        put_name(l, from);
+        put_name(l, first->catalog, from);
     } else {
         put_word(l, "--from");
-        put_name(l, from);
+        put_name(l, first->catalog, from);
         put_path(l, first);
     }
 }
@@ -135,7 +137,7 @@ void advice_free_space(const struct rollback *r, const struct fs_snapshot *saved
 {
     struct line line = {.rollback = r};
     buf_printf(&line.text, " quorumfs snapshot delete");
-    put_name(&line, saved);
+    put_name(&line, NULL, saved);
     if (saved->volume) {
         put_word(&line, "--volume");
         put_word(&line, volume);
@@ -156,5 +158,17 @@ char *advice_for_others(const struct rollback *r, const struct fs_snapshot *befo
     buf_free(&finish.text);
     buf_free(&undo.text);
     buf_free(&created.text);
+    return (char *)text.p;
+}
+
+char *advice_after_restore(const struct rollback *r, const struct fs_snapshot *before)
+{
+    struct line undo = {.rollback = r, .for_others = true};
+    struct buf text = {0};
+    if (before) put_command(&undo, r->choices, before);
+    buf_printf(&text, "a restore with --replace has begun; repeat its command");
+    if (undo.text.n && text.n + undo.text.n + sizeof ", or undo it with ``" <= FS_VOLUME_ADVICE_MAX)
+        buf_printf(&text, ", or undo it with `%.*s`", (int)undo.text.n, (const char *)undo.text.p);
+    buf_free(&undo.text);
     return (char *)text.p;
 }

@@ -14,5 +14,7 @@ void advice_without_undo(const struct rollback *r);
 /* Returns a sentence with both commands, in a form that works on every machine. `before` may be NULL. The caller frees
  * the result. */
 char *advice_for_others(const struct rollback *r, const struct fs_snapshot *before);
+/* The same for the volume of a `restore --replace`. */
+char *advice_after_restore(const struct rollback *r, const struct fs_snapshot *before);
 
 #endif

@@ -1,5 +1,7 @@
 /* backup.c - `quorumfs backup` and `quorumfs restore`. */
 #include "admin/hold/hold.h"
+#include "admin/client/address.h"
+#include "cli/backup/rollback.h"
 #include "cli/options.h"
 
 #include <fcntl.h>
@@ -31,15 +33,22 @@ static const char backup_usage[] =
 
 static const char restore_usage[] =
     "usage: quorumfs restore [-C CLUSTER] [--to DIR] [OPTIONS] FILE [INCREMENT...]\n"
+    "       quorumfs restore --replace --to VOLUME [--force] [--no-undo] [OPTIONS] FILE [INCREMENT...]\n"
     "\n"
     "Loads a backup or another tar archive into an empty cluster or directory. It needs no mount\n"
     "and never overwrites a file. A FILE of - means stdin. Increments follow in the order of\n"
-    "their creation.\n";
+    "their creation. With --replace, it takes a snapshot of a volume, and then replaces all its files.\n";
+
+struct replacing {
+    const struct rollback *rollback;
+    struct rollback_restore undo;
+    int refusal; /* the exit code of an error that has been printed */
+};
 
 struct command {
     const char *name, *spec, *dir, *file, *snapshot, *since;
     struct parsed_line parsed;
-    struct catalog catalog;
+    struct catalog *catalog;
     struct export_request export;
     bool quiet, verify;
     bool has_online_option; /* one that --verify cannot use */
@@ -49,6 +58,8 @@ struct command {
     struct cli_client client;
     struct backup_job job;
     struct backup_meter meter;
+    bool replaces, no_undo;
+    struct replacing *replacing; /* NULL without --replace */
 };
 
 /* ---- arguments ---- */
@@ -66,9 +77,9 @@ static const struct option_row backup_options[] = {
      .once = true},
     {"--since OLDER", OPTION_TEXT, FIELD(since), "write an increment: only what changed after the snapshot OLDER",
      .once = true},
-    {"--stall-timeout TIME", OPTION_TIME, FIELD(job.stall_ms),
+    {"--stall-timeout TIME", OPTION_TIME, FIELD(job.archive.stall_ms),
      "fail if the output accepts nothing for this long (default 10m; 0: no limit)"},
-    {"--skip-damaged", OPTION_ON, FIELD(job.skip_damaged),
+    {"--skip-damaged", OPTION_ON, FIELD(job.archive.skip_damaged),
      "leave out and list the files that have lost data; the exit code is then 7"},
     {"--from-survivor DIR", OPTION_CALL, FIELD(export),
      "read this data directory of a stopped node instead of a cluster; repeatable", .call = export_add_survivor},
@@ -86,6 +97,11 @@ static const struct option_row restore_options[] = {
     OPTION_CLIENT(FIELD(spec)),
     {"--to DIR", OPTION_PATH, FIELD(dir), "restore into this directory of the cluster, which must be empty or absent",
      .once = true},
+    {"--replace", OPTION_ON, FIELD(replaces), "replace all files of the volume DIR, after taking a snapshot of it"},
+    {"--force", OPTION_ON, FIELD(job.copy.despite_locks),
+     "with --replace: continue although programs hold locks there"},
+    {"--no-undo", OPTION_ON, FIELD(no_undo),
+     "with --replace: take no snapshot, so that a full cluster gets its space back"},
     {"--files-only", OPTION_ON, FIELD(job.files_only), "restore volumes as plain directories, and set no quotas"},
     {"--timeout TIME", OPTION_TIME, FIELD(job.timeout_ms), TIMEOUT_HELP},
     {"-q, --quiet", OPTION_ON, FIELD(quiet), "print only errors and warnings"},
@@ -111,8 +127,9 @@ static int since_needs_snapshot(const struct command *c)
 
 static int parse(struct command *c, int argc, char **argv, const struct command_line *line)
 {
-    *c = (struct command){
-        .name = line->name, .file = "", .job = {.timeout_ms = DEFAULT_TIMEOUT_MS, .stall_ms = DEFAULT_STALL_MS}};
+    *c = (struct command){.name = line->name,
+                          .file = "",
+                          .job = {.timeout_ms = DEFAULT_TIMEOUT_MS, .archive.stall_ms = DEFAULT_STALL_MS}};
     int code = options_parse(line, argc, argv, c, &c->parsed);
     if (code) return code;
     if (!c->parsed.count) return usage_error(c->name, "name the archive FILE, or - for a pipe");
@@ -121,6 +138,10 @@ static int parse(struct command *c, int argc, char **argv, const struct command_
         return usage_error(c->name, "--store and --newest need --from-survivor");
     if (c->export.ndirs && (c->spec || c->since || c->verify || c->job.timeout_ms != DEFAULT_TIMEOUT_MS))
         return usage_error(c->name, "--from-survivor cannot be combined with -C, --since, --timeout or --verify");
+    if (c->replaces && (!c->dir || c->job.files_only))
+        return usage_error(c->name, "--replace needs --to VOLUME, and cannot be combined with --files-only");
+    if (!c->replaces && (c->no_undo || c->job.copy.despite_locks))
+        return usage_error(c->name, "--force and --no-undo need --replace");
     if (c->export.ndirs) return 0;
     if (c->since && !c->snapshot && !c->dir) return since_needs_snapshot(c);
     if (!c->verify) return scope_parse(&c->scope, c->name, c->spec, c->dir);
@@ -129,13 +150,20 @@ static int parse(struct command *c, int argc, char **argv, const struct command_
 
 /* ---- running a job ---- */
 
-/* `path` still has its part in .snapshots. If that directory is above a volume, it has only the cluster's snapshots. */
+/* `path` still has its part in .snapshots. */
 static int find_snapshots(struct command *c, const char *path)
 {
     struct backup_job *job = &c->job;
-    int code = catalog_load_for(&c->catalog, &c->client, job->timeout_ms, path);
-    if (!code) code = catalog_resolve(&c->catalog, &c->client, job->timeout_ms, c->snapshot, &job->snapshot);
-    if (!code && c->since) code = catalog_find(&c->catalog, c->since, &job->since);
+    const struct fs_snapshot *named = NULL;
+    int code = catalog_load_for(c->catalog, &c->client, job->timeout_ms, c->path);
+    c->catalog->scope = &c->scope;
+    if (!code && strcmp(c->snapshot, c->snapshot_in_path) != 0)
+        code = catalog_resolve(c->catalog, &c->client, job->timeout_ms, c->snapshot, &named);
+    job->snapshot = named;
+    if (!code && c->snapshot_in_path[0]) code = catalog_find_at(c->catalog, path, c->snapshot_in_path, &job->snapshot);
+    if (!code && named && named != job->snapshot)
+        return usage_error(c->name, "--path is in another snapshot than --snapshot names");
+    if (!code && c->since) code = catalog_find(c->catalog, c->since, &job->since);
     if (!code && (backup_hold(job, job->snapshot) || (c->since && backup_hold(job, job->since))))
         code = catalog_job_failed(job, &c->client);
     if (code || !c->since || job->since->id < job->snapshot->id) return code;
@@ -149,9 +177,7 @@ static int locate_source(struct command *c, const char *path)
     if (code) return code;
     if (c->snapshot_in_path[0] && !c->snapshot) c->snapshot = c->snapshot_in_path;
     if (!c->snapshot) return c->since ? since_needs_snapshot(c) : 0;
-    code = find_snapshots(c, path);
-    if (code || !c->snapshot_in_path[0] || slice_eq(c->job.snapshot->name, slice_str(c->snapshot_in_path))) return code;
-    return usage_error(c->name, "--path is in another snapshot than --snapshot names");
+    return find_snapshots(c, path);
 }
 
 static int connect_and_locate(struct command *c, bool restores)
@@ -187,14 +213,15 @@ static void start_job(struct command *c, const char *verb)
 {
     if (c->verify) c->job.loop = io_loop_new();
     c->job.warn = print_warning;
-    c->job.inform = print_information;
+    c->job.restore.inform = print_information;
     catalog_job_interruptible(&c->job);
     if (!c->quiet) backup_meter_start(&c->meter, &c->job, verb);
 }
 
 static int report_failure(const struct command *c)
 {
-    int code = catalog_job_failed(&c->job, &c->client);
+    int code = c->replacing && c->replacing->refusal ? c->replacing->refusal : catalog_job_failed(&c->job, &c->client);
+    if (c->replaces) return c->job.changed ? fail(code, "the restore is incomplete; repeat it, or undo it") : code;
     if (c->job.changed && getenv("KUBERNETES_SERVICE_HOST") && access(POD_TLS, F_OK) == 0)
         return fail(code, "the restore is incomplete; run `quorumfs pod purge %s` before you retry",
                     text_word(c->dir[0] ? c->dir : "/").text);
@@ -209,8 +236,8 @@ static int report_omitted(const struct backup_job *job)
 {
     return fail(EXIT_PARTIAL, "the backup lacks %llu damaged file%s; %s", (unsigned long long)job->damaged,
                 job->damaged == 1 ? "" : "s",
-                job->skip_damaged ? "keep your older backups, and see `quorumfs scrub --list-damaged`"
-                                  : "it was made with --skip-damaged, and is otherwise intact");
+                job->archive.skip_damaged ? "keep your older backups, and see `quorumfs scrub --list-damaged`"
+                                          : "it was made with --skip-damaged, and is otherwise intact");
 }
 
 static int report_omitted_volumes(const struct backup_job *job)
@@ -239,7 +266,7 @@ static int finish_export(struct command *c, struct exporter *exporter)
     signal(SIGTERM, SIG_DFL);
     int code = export_conclude(exporter);
     if (!code && c->job.omitted) code = report_omitted_volumes(&c->job);
-    if (c->job.stuck) _exit(code);
+    if (c->job.archive.stuck) _exit(code);
     export_close(exporter);
     return code;
 }
@@ -250,7 +277,8 @@ static int finish_job(struct command *c)
     int code = c->job.err ? report_failure(c) : EXIT_OK;
     if (!code && c->job.damaged) code = report_omitted(&c->job);
     if (!c->job.err && c->job.omitted) code = report_omitted_volumes(&c->job);
-    if (c->job.stuck) {
+    if (c->replacing) rollback_restore_end(c->replacing->rollback, &c->replacing->undo);
+    if (c->job.archive.stuck) {
         kv_client_close(c->job.kv, clock_now(io_clock(c->job.loop)) + NS_PER_S, exit_now, &code);
         for (;;) io_loop_run(c->job.loop);
     }
@@ -336,7 +364,7 @@ static int write_archive(struct command *c)
         err = exporter ? export_write(exporter, file.fd, compress) : backup_create(&c->job, c->dir, file.fd, compress);
     if (!err) err = backup_file_commit(&file);
     if (err) backup_fail(&c->job, -EIO, "cannot write '%s': %s", c->file, err_text(err));
-    if (c->job.stuck) file.fd = -1; /* The blocked thread still uses it. */
+    if (c->job.archive.stuck) file.fd = -1; /* The blocked thread still uses it. */
     backup_file_close(&file);
     return exporter ? finish_export(c, exporter) : finish_job(c);
 }
@@ -350,21 +378,63 @@ static int open_input(const struct command *c, const char *name, struct backup_i
     return input->fd < 0 ? fail(EXIT_FAILED, "cannot open '%s': %s", name, strerror(errno)) : 0;
 }
 
+static void save_volume(struct backup_job *job, uint64_t volume, bool is_unfinished)
+{
+    struct command *c = container_of(job, struct command, job);
+    struct replacing *r = c->replacing;
+    backup_meter_erase(&c->meter);
+    r->refusal = rollback_restore_begin(r->rollback, volume, is_unfinished, &r->undo);
+    if (r->refusal) backup_fail(job, -ECANCELED, "nothing has been changed");
+    job->advice = r->undo.advice;
+}
+
+static int run_reading(struct command *c, const struct backup_input *inputs)
+{
+    start_job(c, "restored");
+    if (c->verify)
+        backup_verify(&c->job, inputs[0].fd);
+    else
+        backup_restore(&c->job, inputs, (size_t)c->parsed.count, c->dir);
+    return finish_job(c);
+}
+
+static int run_replacing(struct command *c, const struct backup_input *inputs)
+{
+    struct resolver resolver = {.scope = &c->scope, .client = &c->client, .job = &c->job};
+    struct choice volume = {.given = volume.target};
+    const struct rollback rollback = {.cluster = c->spec,
+                                      .identity = io_identity_path(),
+                                      .no_undo = c->no_undo,
+                                      .of_volume = true,
+                                      .absolute = true,
+                                      .choices = &volume,
+                                      .count = 1,
+                                      .resolver = &resolver};
+    struct replacing replacing = {.rollback = &rollback};
+    cluster_path_normalize(c->path, volume.target); /* The restore refuses an invalid path. */
+    memcpy(volume.path, volume.target, sizeof volume.path);
+    c->job.restore.before_replacing = save_volume;
+    c->job.restore.frees_space = c->no_undo;
+    c->replacing = &replacing;
+    const int code = run_reading(c, inputs);
+    c->replacing = NULL;
+    free(replacing.undo.advice);
+    catalog_free(&replacing.undo.catalog);
+    return code;
+}
+
 static int read_archive(struct command *c)
 {
     size_t count = (size_t)c->parsed.count, opened = 0;
     struct backup_input *inputs = xcalloc(count, sizeof *inputs);
+    struct stat st;
     int code = 0;
     while (opened < count && (code = open_input(c, c->parsed.operands[opened], &inputs[opened])) == 0) opened++;
+    if (!code && c->no_undo && (fstat(inputs[0].fd, &st) || !S_ISREG(st.st_mode)))
+        code = fail(EXIT_FAILED, "--no-undo needs a regular file, because a pipe cannot be verified before the present "
+                                 "files are deleted");
     if (!code && !c->verify) code = connect_and_locate(c, true);
-    if (!code) {
-        start_job(c, "restored");
-        if (c->verify)
-            backup_verify(&c->job, inputs[0].fd);
-        else
-            backup_restore(&c->job, inputs, count, c->dir);
-        code = finish_job(c);
-    }
+    if (!code) code = (c->replaces ? run_replacing : run_reading)(c, inputs);
     while (opened) close(inputs[--opened].fd);
     free(inputs);
     return code;
@@ -374,8 +444,10 @@ int cmd_backup(int argc, char **argv)
 {
     struct command c;
     int code = parse(&c, argc, argv, &backup_line);
+    struct catalog catalog = {0};
+    c.catalog = &catalog;
     if (!code) code = c.verify ? read_archive(&c) : write_archive(&c);
-    catalog_free(&c.catalog);
+    catalog_free(&catalog);
     return code;
 }
 

@@ -55,10 +55,16 @@ void backup_meter_stop(struct backup_meter *m)
     backup_meter_erase(m);
     if (m->job->err) return;
     print_counts(m);
-    if (m->job->index)
-        fprintf(stderr, ", as of log index %llu\n", (unsigned long long)m->job->index);
+    if (m->job->archive.index)
+        fprintf(stderr, ", as of log index %llu\n", (unsigned long long)m->job->archive.index);
     else
         fputs(", from a tar archive without checksums\n", stderr);
-    if (m->job->sockets)
-        fprintf(stderr, "sockets left out, because tar cannot store them: %llu\n", (unsigned long long)m->job->sockets);
+    char date[IO_DATE_MAX];
+    if (m->job->archive.time_s)
+        fprintf(stderr, "the archive has the state of %s\n", io_date((int64_t)m->job->archive.time_s, date));
+    else
+        fputs("the archive does not record the date of its state\n", stderr);
+    if (m->job->archive.sockets)
+        fprintf(stderr, "sockets left out, because tar cannot store them: %llu\n",
+                (unsigned long long)m->job->archive.sockets);
 }

@@ -3,8 +3,11 @@
 
 #include <stdlib.h>
 
+#include "admin/client/address.h"
 #include "admin/client/host/kept_pages.h"
+#include "base/format.h"
 #include "kv/proto/standby.h"
+#include "kv/proto/unscheduled.h"
 #include "util/text.h"
 
 int catalog_failed(int err, const char *action)
@@ -62,7 +65,7 @@ static void adopt(struct catalog *catalog, struct buf *list)
     buf_free(list);
 }
 
-int catalog_load(struct catalog *catalog, struct cli_client *client, uint64_t timeout_ms, uint32_t after)
+static int load_after(struct catalog *catalog, struct cli_client *client, uint64_t timeout_ms, uint32_t after)
 {
     struct buf encoded = {0}, list = {0};
     int count = KV_SNAPSHOT_PAGE;
@@ -72,7 +75,26 @@ int catalog_load(struct catalog *catalog, struct cli_client *client, uint64_t ti
     for (struct fs_snapshot s; count >= 0 && kv_snapshot_next(&in, &s);) buf_append(&list, &s, sizeof s);
     adopt(catalog, &list);
     buf_free(&encoded);
-    return count < 0 ? catalog_failed(count, "list the snapshots") : 0;
+    return count < 0 ? count : 0;
+}
+
+int catalog_load(struct catalog *catalog, struct cli_client *client, uint64_t timeout_ms, uint32_t after)
+{
+    const int err = load_after(catalog, client, timeout_ms, after);
+    return err ? catalog_failed(err, "list the snapshots") : 0;
+}
+
+static void find_rivals(struct catalog *catalog, struct cli_client *client, uint64_t timeout_ms)
+{
+    for (const struct fs_snapshot *s = catalog->snapshots; s < catalog->snapshots + catalog->count; s++) {
+        const struct fs_snapshot *own = s->volume ? NULL : volume_snapshots_find(&catalog->of_volume, s->name);
+        if (!own || kv_snapshots_are_twins(own, s)) continue;
+        const struct kv_op op = kv_op_unscheduled(own->volume, fs_snapshot_tag(s->id));
+        struct buf omitted = {0};
+        cli_call(client, &op, timeout_ms, NULL, &omitted); /* After a failure, the name is refused. */
+        if (!kv_unscheduled_has(buf_slice(&omitted), own->volume)) put_u32(&catalog->rivals, s->id);
+        buf_free(&omitted);
+    }
 }
 
 /* A confined identity is refused the list of any other volume, and the command then fails when it uses the path. */
@@ -86,18 +108,121 @@ int catalog_load_for(struct catalog *catalog, struct cli_client *client, uint64_
     struct buf list = {0};
     volume_snapshots_merge(own, catalog->snapshots, catalog->count, &list);
     adopt(catalog, &list);
+    find_rivals(catalog, client, timeout_ms);
     return 0;
 }
 
-int catalog_find(const struct catalog *catalog, const char *name, const struct fs_snapshot **out)
+/* ---- names ---- */
+
+/* With `in_volume`, a snapshot of the volume is preferred, and otherwise ignored. */
+static const struct fs_snapshot *look_up(const struct catalog *catalog, struct slice name, bool in_volume)
 {
-    for (*out = catalog->snapshots; *out < catalog->snapshots + catalog->count; ++*out)
-        if (slice_eq((*out)->name, slice_str(name))) return 0;
+    const struct fs_snapshot *found = NULL;
+    for (const struct fs_snapshot *s = catalog->snapshots; s < catalog->snapshots + catalog->count; s++)
+        if (slice_eq(s->name, name) && (s->volume ? in_volume : !found)) found = s;
+    return found;
+}
+
+/* Returns the cluster's snapshot of this name if it is a rival, and otherwise NULL. */
+static const struct fs_snapshot *rival_named(const struct catalog *catalog, struct slice name)
+{
+    const struct fs_snapshot *of_cluster = look_up(catalog, name, false);
+    for (struct reader in = reader_of(buf_slice(&catalog->rivals)); of_cluster && reader_left(&in);)
+        if (get_u32(&in) == of_cluster->id) return of_cluster;
+    return NULL;
+}
+
+static void put_path(struct buf *out, struct slice volume_key, const struct fs_snapshot *s)
+{
+    if (s->volume) buf_printf(out, "/%.*s", (int)volume_key.n, (const char *)volume_key.p);
+    buf_printf(out, "/" KV_SNAPSHOTS_NAME "/%.*s", (int)s->name.n, (const char *)s->name.p);
+}
+
+static void describe(struct buf *out, struct slice volume_key, const struct fs_snapshot *s)
+{
+    char date[IO_DATE_MAX];
+    struct buf path = {0};
+    put_path(&path, volume_key, s);
+    buf_printf(out, "the %s's of %s is ", s->volume ? "volume" : "cluster", io_date(s->time / (int64_t)NS_PER_S, date));
+    text_shell_inline(out, (const char *)path.p);
+    buf_free(&path);
+}
+
+char *catalog_name(const struct catalog *catalog, const struct fs_snapshot *s)
+{
+    const struct fs_snapshot *meant = look_up(catalog, s->name, true);
+    struct buf path = {0};
+    if (!meant || (meant->id == s->id && !rival_named(catalog, s->name)))
+        return str_printf("%.*s", (int)s->name.n, (const char *)s->name.p);
+    put_path(&path, catalog->of_volume.history.key, s);
+    return (char *)path.p;
+}
+
+static int refuse_rivals(const struct catalog *catalog, const struct fs_snapshot *of_cluster)
+{
+    struct buf own = {0}, other = {0};
+    describe(&own, catalog->of_volume.history.key, look_up(catalog, of_cluster->name, true));
+    describe(&other, catalog->of_volume.history.key, of_cluster);
+    fail(EXIT_FAILED, "two snapshots are named '%s'; give the path of one in place of its name: %.*s, and %.*s",
+         text_show(of_cluster->name).text, (int)own.n, (const char *)own.p, (int)other.n, (const char *)other.p);
+    buf_free(&own);
+    buf_free(&other);
+    return EXIT_FAILED;
+}
+
+static int refuse_unknown(const struct catalog *catalog, const char *name)
+{
     const struct kv_volume_history *history = &catalog->of_volume.history;
     if (history->count)
         return fail(EXIT_FAILED, "there is no snapshot named '%s'; see `quorumfs snapshot list --volume /%s`", name,
                     text_show(history->key).text);
     return fail(EXIT_FAILED, "there is no snapshot named '%s'; see `quorumfs snapshot list`", name);
+}
+
+int catalog_find_at(const struct catalog *catalog, const char *path, const char *name, const struct fs_snapshot **out)
+{
+    const struct slice key = catalog->of_volume.history.key;
+    *out = look_up(catalog, slice_str(name), key.n && kv_path_contains(key, slice_str(path + (path[0] == '/'))));
+    return *out ? 0 : refuse_unknown(catalog, name);
+}
+
+/* The path of another volume's snapshot must not fall back to the cluster's. */
+static int find_by_path(const struct catalog *catalog, const char *given, const struct fs_snapshot **out)
+{
+    char located[PATH_MAX], path[PATH_MAX];
+    const int code = catalog->scope ? scope_locate(catalog->scope, given, located) : SCOPE_ELSEWHERE;
+    if (code && code != SCOPE_ELSEWHERE) return code;
+    char *slash = cluster_path_normalize(code ? given : located, path) ? strrchr(path, '/') : NULL;
+    if (slash) *slash = '\0';
+    char *list = slash ? strrchr(path, '/') : NULL;
+    const struct slice key = catalog->of_volume.history.key;
+    if (!list || strcmp(list + 1, KV_SNAPSHOTS_NAME) != 0 ||
+        (list > path && !(key.n && kv_path_contains(key, slice_str(path + 1)))))
+        return refuse_unknown(catalog, given);
+    return catalog_find_at(catalog, path, slash + 1, out);
+}
+
+int catalog_find(const struct catalog *catalog, const char *name, const struct fs_snapshot **out)
+{
+    const struct fs_snapshot *rival = rival_named(catalog, slice_str(name));
+    *out = NULL;
+    if (strchr(name, '/')) return find_by_path(catalog, name, out);
+    if (rival) return refuse_rivals(catalog, rival);
+    *out = look_up(catalog, slice_str(name), true);
+    return *out ? 0 : refuse_unknown(catalog, name);
+}
+
+int catalog_check_name(struct cli_client *client, uint64_t timeout_ms, uint64_t volume, const char *name,
+                       struct buf *rival)
+{
+    struct catalog others = {0};
+    int err = volume ? load_after(&others, client, timeout_ms, 0)
+                     : volume_snapshots_search(client, timeout_ms, slice_str(name), &others.of_volume);
+    const struct fs_snapshot *found =
+        volume ? look_up(&others, slice_str(name), false) : volume_snapshots_find(&others.of_volume, slice_str(name));
+    if (found && rival) describe(rival, others.of_volume.history.key, found);
+    catalog_free(&others);
+    return found ? -EEXIST : err;
 }
 
 /* Returns 0 unless the cluster is a standby that has a copy. */
@@ -131,6 +256,7 @@ const struct fs_snapshot *catalog_by_id(const struct catalog *catalog, uint32_t 
 void catalog_free(struct catalog *catalog)
 {
     free(catalog->snapshots);
+    buf_free(&catalog->rivals);
     volume_snapshots_free(&catalog->of_volume);
 }
 

@@ -13,9 +13,9 @@ enum { STATUS_MS = 500 };
 static int not_found(const struct resolver *r, const struct choice *choice)
 {
     if (r->job->err) return catalog_job_failed(r->job, r->client);
-    if (choice->from[0])
+    if (choice->from)
         return fail(EXIT_ABSENT, "the snapshot '%s' does not have %s; see `quorumfs undelete --list PATH`",
-                    choice->from, choice->path);
+                    text_show(choice->from->name).text, choice->path);
     if (choice->catalog->count == 0)
         return fail(EXIT_ABSENT,
                     "the cluster has no snapshots; `quorumfs snapshot schedule --hourly 24` takes them regularly");
@@ -54,8 +54,8 @@ int choice_list(const struct resolver *r, const struct choice *choice, bool with
 static int choose(const struct resolver *r, struct choice *choice, bool replaces)
 {
     struct backup_cluster_history h = history_of(r, choice);
-    if (choice->from[0]) {
-        if (catalog_find(choice->catalog, choice->from, &choice->snapshot)) return EXIT_FAILED;
+    if (choice->from) {
+        choice->snapshot = choice->from;
         size_t age = h.history.count - 1 - (size_t)(choice->snapshot - h.snapshots);
         return backup_version_at(&h.history, age, &choice->version) ? 0 : not_found(r, choice);
     }
@@ -77,8 +77,8 @@ int choice_take(const struct resolver *r, struct choice *choice, bool replaces, 
     choice->needs_check = verifies;
     int code = choose(r, choice, replaces);
     if (code) return code;
-    omap_free(r->job->copied);
-    r->job->copied = choice->needs_check ? omap_new() : NULL;
+    omap_free(r->job->copy.copied);
+    r->job->copy.copied = choice->needs_check ? omap_new() : NULL;
     return backup_hold(r->job, choice->snapshot) ? catalog_job_failed(r->job, r->client) : 0;
 }
 
@@ -86,7 +86,7 @@ void choice_start(const struct resolver *r, const struct choice *choice)
 {
     r->job->snapshot = choice->snapshot;
     r->job->progress = (struct backup_progress){0};
-    r->job->kept = 0;
+    r->job->copy.kept = 0;
     r->job->changed = false;
 }
 
@@ -104,8 +104,8 @@ static bool knows_of_lost_data(const struct resolver *r)
 int choice_verify(const struct resolver *r, const struct choice *choice, bool replaces)
 {
     struct backup_cluster_history h = history_of(r, choice);
-    bool reads_all = replaces && r->job->copied &&
-                     (S_ISDIR(choice->version.attr.mode) ? knows_of_lost_data(r) : !omap_count(r->job->copied));
+    bool reads_all = replaces && r->job->copy.copied &&
+                     (S_ISDIR(choice->version.attr.mode) ? knows_of_lost_data(r) : !omap_count(r->job->copy.copied));
     int code = undelete_verify(&h.history, &choice->version, choice->path, replaces, r->job);
     if (code || !reads_all) return code;
     undelete_warn_of_unchanged(&h.history, &choice->version, choice->path);

@@ -9,11 +9,11 @@
 struct choice {
     /* The caller sets these fields. The paths are in the cluster. */
     char path[PATH_MAX], target[PATH_MAX];
-    char from[FS_NAME_MAX + 1];    /* the name of the snapshot; "": the newest suitable one */
-    const char *given;             /* the operand */
-    bool in_snapshots;             /* The operand leads through .snapshots. */
-    const struct catalog *catalog; /* from resolver_catalog() */
-    bool was_absent;               /* before the first attempt of a rollback */
+    const struct fs_snapshot *from; /* in the catalog; NULL: the newest suitable one */
+    const char *given;              /* the operand */
+    bool in_snapshots;              /* The operand leads through .snapshots. */
+    const struct catalog *catalog;  /* from resolver_catalog() */
+    bool was_absent;                /* before the first attempt of a rollback */
 
     bool needs_check; /* The data has yet to be read. */
     const struct fs_snapshot *snapshot;

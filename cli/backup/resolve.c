@@ -31,7 +31,9 @@ int resolver_open(struct resolver *r, struct scope *scope, struct cli_client *cl
     job->loop = client->loop;
     job->kv = client->kv;
     job->holds = holds_new(job->loop, job->kv, job->timeout_ms);
-    return catalog_load(&r->catalogs->catalog, client, job->timeout_ms, 0);
+    const int code = catalog_load(&r->catalogs->catalog, client, job->timeout_ms, 0);
+    r->catalogs->catalog.scope = scope;
+    return code;
 }
 
 void resolver_free(struct resolver *r)
@@ -58,6 +60,7 @@ int resolver_catalog(const struct resolver *r, const char *path, const struct ca
     *at = xcalloc(1, sizeof **at);
     *out = &(*at)->catalog;
     const int code = catalog_load_for(&(*at)->catalog, r->client, r->job->timeout_ms, path);
+    (*at)->catalog.scope = r->scope;
     if (!code && (*out)->of_volume.history.key.n) return 0;
     catalog_free(&(*at)->catalog);
     free(*at);

@@ -59,10 +59,10 @@ static int check_replacement(struct run *c, size_t at)
     int code = choice_take(c->r->resolver, choice, true, !c->r->no_verify);
     if (code) return code;
     choice_start(c->r->resolver, choice);
-    struct slice name = choice->snapshot->name;
+    char date[IO_DATE_MAX];
     if (c->r->dry_run)
-        notice("the changes that would make %s equal to the snapshot '%.*s':", choice->target, (int)name.n,
-               (const char *)name.p);
+        notice("the changes that would make %s equal to the snapshot '%s' of %s:", choice->target,
+               text_show(choice->snapshot->name).text, io_date(choice->version.taken_s, date));
     if (backup_replace_check(c->job, choice->path, c->r->dry_run ? print_change : NULL, choice))
         return catalog_job_failed(c->job, c->client);
     c->changes += c->job->progress.entries;
@@ -88,7 +88,7 @@ static int report_file_locks(struct run *c, const char *prefix)
  * identity, which can only make a dry run, may not list locks. */
 static int check_locks(struct run *c)
 {
-    bool refuses = !c->job->despite_locks && !c->r->dry_run;
+    bool refuses = !c->job->copy.despite_locks && !c->r->dry_run;
     if (!c->changes || cli_identity_volume()[0]) return 0;
     const char *prefix = refuses ? "" : "warning: ";
     int holders = report_file_locks(c, prefix);
@@ -119,7 +119,7 @@ static int suspend_key_locking(struct run *c)
 static int stop_key_holders(struct run *c)
 {
     int err = 0;
-    for (size_t i = 0; i < c->count && c->changes && c->job->despite_locks && !err; i++)
+    for (size_t i = 0; i < c->count && c->changes && c->job->copy.despite_locks && !err; i++)
         err = in_use_end_sessions(c->client, c->job->timeout_ms, c->choices[i].target, &c->wait_ns);
     if (!err && c->wait_ns >= NS_PER_S)
         notice("waiting %u s for the programs that held keys there to stop", (unsigned)(c->wait_ns / NS_PER_S));
@@ -166,7 +166,8 @@ static int save_present(struct run *c)
     for (unsigned n = 1; err == -EEXIST && n <= SAME_SECOND_MAX; n++) {
         int length = snprintf(name, sizeof name, BACKUP_SAVED_PREFIX "%s", stamp);
         if (n > 1) snprintf(name + length, sizeof name - (size_t)length, "-%u", n);
-        err = catalog_create_in(c->client, c->job->timeout_ms, c->holds.only, name, &reply);
+        err = catalog_check_name(c->client, c->job->timeout_ms, c->holds.only, name, NULL);
+        if (!err) err = catalog_create_in(c->client, c->job->timeout_ms, c->holds.only, name, &reply);
     }
     if (err) return fail(catalog_create_in_failed(err, c->holds.only, name), "nothing has been changed");
     printf("saved the present state%s%s as the snapshot '%s'\n", c->holds.only ? " of the volume " : "",
@@ -174,7 +175,8 @@ static int save_present(struct run *c)
     fflush(stdout);
     int code = c->holds.only ? catalog_load_for(&c->saved, c->client, c->job->timeout_ms, c->holds.only_path)
                              : catalog_load(&c->saved, c->client, c->job->timeout_ms, (uint32_t)reply.off - 1);
-    return code ? code : catalog_find(&c->saved, name, &c->job->since);
+    if (!code) c->job->since = catalog_by_id(&c->saved, (uint32_t)reply.off);
+    return code || c->job->since ? code : fail(EXIT_FAILED, "that snapshot has just been deleted; repeat the command");
 }
 
 /* Returns the state before the first attempt, or NULL if no snapshot has it. */
@@ -205,14 +207,14 @@ static int replace(struct run *c, const struct choice *choice)
     c->job->advice = NULL;
     free(advice);
     if (c->job->err) return catalog_job_failed(c->job, c->client);
-    undelete_print_replaced(choice->target, choice->snapshot->name, c->job->progress.entries);
+    undelete_print_replaced(choice->target, &choice->version, c->job->progress.entries);
     return 0;
 }
 
 /* At every moment, one of the paths has the undo point. */
 static int replace_each(struct run *c, uint32_t undo_point, const struct choice **current)
 {
-    c->job->links = omap_new();
+    c->job->copy.links = omap_new();
     if (undo_point) backup_set_undo_point(c->job, c->choices[0].target, undo_point);
     for (size_t i = 0; i < c->count; i++) {
         int code = replace(c, *current = &c->choices[i]);
@@ -292,7 +294,7 @@ static int roll_back(struct run *c)
     if (!code) code = replace_and_advise(c, earlier);
     if (!code) code = check_no_successor(c);
     for (size_t i = 0; i < c->count && !code; i++)
-        if (!c->choices[i].from[0]) choice_mention_older(c->r->resolver, &c->choices[i], true);
+        if (!c->choices[i].from) choice_mention_older(c->r->resolver, &c->choices[i], true);
     return code;
 }
 
@@ -308,9 +310,52 @@ int rollback_run(const struct rollback *rollback)
     if (!code && !rollback->dry_run) code = roll_back(&run);
     rollback_holds_free(&run.holds);
     catalog_free(&run.saved);
-    omap_free(run.job->copied);
-    omap_free(run.job->links);
-    run.job->copied = run.job->links = NULL;
+    omap_free(run.job->copy.copied);
+    omap_free(run.job->copy.links);
+    run.job->copy.copied = run.job->copy.links = NULL;
     free(run.remedy);
     return code;
+}
+
+/* ---- restores ---- */
+
+int rollback_restore_begin(const struct rollback *rollback, uint64_t volume, bool is_unfinished,
+                           struct rollback_restore *out)
+{
+    struct choice *choice = rollback->choices;
+    struct backup_job *job = rollback->resolver->job;
+    const struct backup_progress progress = job->progress;
+    struct run run = {.r = rollback,
+                      .job = job,
+                      .client = rollback->resolver->client,
+                      .choices = choice,
+                      .count = 1,
+                      .changes = 1,
+                      .holds.only = volume};
+    check(rollback->count == 1 && !choice->snapshot);
+    snprintf(run.holds.only_path, sizeof run.holds.only_path, "%s", choice->target);
+    int code = suspend_key_locking(&run);
+    if (!code) code = check_locks(&run);
+    if (!code) code = stop_key_holders(&run);
+    const uint32_t earlier = !code && is_unfinished ? backup_undo_point(job, choice->target) : 0;
+    if (!code)
+        code = rollback->no_undo ? catalog_load_for(&run.saved, run.client, job->timeout_ms, choice->target)
+                                 : save_present(&run);
+    out->catalog = run.saved;
+    choice->catalog = &out->catalog;
+    if (code) return code;
+    out->before = find_first_state(&run, earlier);
+    out->has_begun = true;
+    out->advice = advice_after_restore(rollback, out->before);
+    backup_set_undo_point(job, choice->target, earlier || !job->since ? earlier : job->since->id);
+    job->since = NULL;
+    job->progress = progress;
+    return 0;
+}
+
+void rollback_restore_end(const struct rollback *rollback, const struct rollback_restore *restore)
+{
+    struct backup_job *job = rollback->resolver->job;
+    if (restore->has_begun && !job->err) backup_set_undo_point(job, rollback->choices->target, 0);
+    if (restore->before) advice_undo(rollback, restore->before);
 }

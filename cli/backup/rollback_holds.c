@@ -23,8 +23,6 @@ static int call(const struct rollback_holds *h, struct kv_op op, struct buf *dat
     return cli_call(&h->rollback->volumes->client, &op, job_of(h)->timeout_ms, NULL, data);
 }
 
-static bool has_marks(const struct rollback_holds *h) { return kv_client_level(job_of(h)->kv) >= LEVEL_0_13; }
-
 static void put_subject(struct buf *out, const char *path)
 {
     buf_printf(out, "a rollback of ");
@@ -49,7 +47,7 @@ static bool shows_unfinished(const struct rollback_holds *h, const struct choice
     struct buf path = {0};
     struct fs_attr root;
     buf_printf(&path, "/%.*s", (int)key.n, (const char *)key.p);
-    const bool found = has_marks(h) && backup_find(job_of(h), choice->snapshot, (const char *)path.p, &root, NULL) == 0;
+    const bool found = backup_find(job_of(h), choice->snapshot, (const char *)path.p, &root, NULL) == 0;
     buf_free(&path);
     return found && backup_unfinished(job_of(h), choice->snapshot, &root);
 }
@@ -106,7 +104,6 @@ static int find_volumes(struct rollback_holds *h)
         err = add_volumes(h, &r->choices[i], buf_slice(&entries), &within);
         h->only = i == 0 || within == h->only ? within : 0;
     }
-    if (!has_marks(h)) h->only = 0;
     buf_free(&entries);
     return err ? catalog_failed(err, "list the volumes") : 0;
 }
@@ -131,7 +128,6 @@ static int read_use(const struct rollback_holds *h, uint64_t id, struct buf *rep
 {
     *use = (struct kv_volume_use){0};
     buf_clear(reply);
-    if (!has_marks(h)) return 0;
     const int err = call(h, (struct kv_op){.code = KV_VOLUME_USE, .ino = id}, reply);
     return err || kv_volume_use_decode(buf_slice(reply), use) ? err : QE_FRAME;
 }
@@ -141,7 +137,7 @@ static int take_volume(const struct rollback_holds *h, struct rollback_volume *v
     struct holds *holds = job_of(h)->holds;
     struct buf reply = {0}, why = {0};
     struct kv_volume_use use;
-    const bool needs_hold = v->is_whole || v->is_exclusive || !has_marks(h);
+    const bool needs_hold = v->is_whole || v->is_exclusive;
     int err = needs_hold ? 0 : read_use(h, v->id, &reply, &use);
     if (!err && (needs_hold || use.session)) {
         err = holds_take(holds, v->id);
@@ -164,9 +160,6 @@ static int take_volume(const struct rollback_holds *h, struct rollback_volume *v
 int rollback_holds_take(struct rollback_holds *holds)
 {
     int code = find_volumes(holds);
-    if (!code && holds->rollback->of_volume && !has_marks(holds))
-        return fail(EXIT_FAILED, "nothing has been changed, because a rollback can keep services off its volume only "
-                                 "with release 0.13.0 on every member; see `quorumfs status`");
     for (size_t i = 0; i < holds->count && !code; i++) code = take_volume(holds, &holds->all[i]);
     return code;
 }
@@ -176,7 +169,7 @@ int rollback_holds_take(struct rollback_holds *holds)
 static int mark(const struct rollback_holds *h, uint64_t id, struct slice advice)
 {
     advice.n = min_u64(advice.n, FS_VOLUME_ADVICE_MAX);
-    return has_marks(h) ? call(h, (struct kv_op){.code = KV_VOLUME_MARK, .ino = id, .data = advice}, NULL) : 0;
+    return call(h, (struct kv_op){.code = KV_VOLUME_MARK, .ino = id, .data = advice}, NULL);
 }
 
 int rollback_holds_begin(const struct rollback_holds *holds, const char *remedy)

@@ -110,7 +110,6 @@ static int load(struct command *c, uint32_t after)
     int code = catalog_load(catalog, &c->client, c->timeout_ms, c->volume ? UINT32_MAX : after);
     if (code || !c->volume) return code;
     int err = volume_snapshots_fetch(&c->client, c->timeout_ms, c->volume, NULL, &catalog->of_volume);
-    if (!err && !own->history.volume) err = -EOPNOTSUPP;
     if (err) return catalog_failed_in(err, c->volume, "list the snapshots");
     catalog->summary.schedule = own->history.schedule;
     free(catalog->snapshots);
@@ -126,7 +125,15 @@ static int create(struct command *c)
 {
     struct kv_reply reply;
     const char *name = c->parsed.count ? c->parsed.operands[0] : "";
-    int err = catalog_create_in(&c->client, c->timeout_ms, c->volume, name, &reply);
+    struct buf rival = {0};
+    int err = name[0] ? catalog_check_name(&c->client, c->timeout_ms, c->volume, name, &rival) : 0;
+    if (rival.n) {
+        fail(EXIT_FAILED, "the name '%s' would mean two snapshots, because %.*s; choose another name", name,
+             (int)rival.n, (const char *)rival.p);
+        buf_free(&rival);
+        return EXIT_FAILED;
+    }
+    if (!err || err == -EACCES) err = catalog_create_in(&c->client, c->timeout_ms, c->volume, name, &reply);
     if (err) return catalog_create_in_failed(err, c->volume, name);
     if (name[0]) return printf("%s\n", name) < 0;
     int code = load(c, (uint32_t)reply.off - 1);
@@ -222,7 +229,9 @@ static int delete_named(struct command *c)
     const struct fs_snapshot *snapshot;
     int code = load(c, 0);
     for (int i = 0; !code && i < c->parsed.count; i++)
-        if (c->dry_run || c->volume || !is_hidden(c->parsed.operands[i]))
+        if (strchr(c->parsed.operands[i], '/'))
+            code = usage_error("snapshot", "delete takes names, not paths; --volume selects those of a volume");
+        else if (c->dry_run || c->volume || !is_hidden(c->parsed.operands[i]))
             code = catalog_find(&c->catalog, c->parsed.operands[i], &snapshot);
     if (!code && c->volume) return c->dry_run ? dry_run(c) : delete_of_volume(c);
     if (!code && (c->dry_run || isatty(STDERR_FILENO))) mention_hidden(c); /* cron would mail it every night. */
@@ -551,6 +560,7 @@ static int locate_diff(struct command *c, char path[PATH_MAX])
     if (!code) code = scope_directory(&c->scope, c->dir ? c->dir : c->volume_given, false, given);
     if (!code) code = scope_split_snapshot(&c->scope, given, snapshot, path);
     if (!code) code = catalog_load_for(&c->catalog, &c->client, c->timeout_ms, given);
+    c->catalog.scope = &c->scope;
     if (code || !c->volume || c->catalog.of_volume.history.volume == c->volume) return code;
     return fail(EXIT_FAILED, "%s is not in the volume %s", path, c->volume_given);
 }
@@ -614,10 +624,9 @@ static int find_volume(struct command *c)
     int err = volume_snapshots_fetch(&c->client, c->timeout_ms, 0, path, &own);
     const bool is_root = !err && own.history.volume && slice_eq(own.history.key, slice_str(path + 1));
     c->volume = own.history.volume;
-    const bool is_too_old = !err && !own.reply.n;
     volume_snapshots_free(&own);
     if (is_root) return 0;
-    if (err || is_too_old) return catalog_failed_in(err ? err : -EOPNOTSUPP, UINT64_MAX, "find the volume");
+    if (err) return catalog_failed_in(err, UINT64_MAX, "find the volume");
     return fail(EXIT_FAILED, "%s is not a volume; `quorumfs volume list` shows the volumes", path[0] ? path : "/");
 }
 

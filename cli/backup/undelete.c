@@ -49,7 +49,8 @@ static const struct option_row options[] = {
     {"--replace", OPTION_ON, FIELD(replace),
      "make PATH equal to the snapshot, after taking a snapshot of the present state"},
     {"--dry-run", OPTION_ON, FIELD(rollback.dry_run), "with --replace: only list the changes"},
-    {"--force", OPTION_ON, FIELD(job.despite_locks), "with --replace: continue although programs hold locks there"},
+    {"--force", OPTION_ON, FIELD(job.copy.despite_locks),
+     "with --replace: continue although programs hold locks there"},
     {"--no-undo", OPTION_ON, FIELD(rollback.no_undo),
      "with --replace and --from: take no snapshot, so that a full cluster gets its space back"},
     {"--no-verify", OPTION_ON, FIELD(rollback.no_verify),
@@ -62,43 +63,20 @@ static const struct option_row options[] = {
 static const struct command_line command_line = {
     .name = "undelete", .usage = usage, .options = options, .operands = OPERANDS_ANY};
 
-/* On a standby, `latest` stands for the name of a copy. */
-static int name_snapshot(struct command *c, struct choice *choice)
-{
-    const struct fs_snapshot *s;
-    snprintf(choice->from, sizeof choice->from, "%s", c->from);
-    if (strcmp(c->from, KV_STANDBY_LATEST) != 0) return 0;
-    int code = catalog_resolve(choice->catalog, &c->volumes.client, c->job.timeout_ms, c->from, &s);
-    if (!code) snprintf(choice->from, sizeof choice->from, "%.*s", (int)s->name.n, (const char *)s->name.p);
-    return code;
-}
-
-/* The directory .snapshots above a volume has only the cluster's snapshots, even if the volume has one of that name.
- * The commands that complete a rollback could not tell the two apart. */
-static int avoid_own_snapshot(struct command *c, const char *path, const char *name, struct choice *choice)
-{
-    const struct volume_snapshots *own = &choice->catalog->of_volume;
-    if (!volume_snapshots_find(own, slice_str(name)) || kv_path_contains(own->history.key, slice_str(path + 1)))
-        return 0;
-    if (!c->replace) return resolver_catalog(&c->resolver, path, &choice->catalog);
-    return fail(EXIT_FAILED,
-                "the volume /%s has its own snapshot '%s'; name that one with --from and the present path, or copy "
-                "the cluster's version with --to instead of --replace",
-                text_show(own->history.key).text, name);
-}
-
 /* A path in .snapshots names the snapshot as well as the file. */
 static int locate(struct command *c, const char *given, struct choice *choice)
 {
     char path[PATH_MAX], within[FS_NAME_MAX + 1];
+    const struct fs_snapshot *named = NULL;
     int code = resolve_path(&c->resolver, given, path);
     if (!code) code = scope_split_snapshot(&c->scope, path, within, choice->path);
     if (!code) code = resolver_catalog(&c->resolver, choice->path, &choice->catalog);
-    if (!code && within[0]) code = avoid_own_snapshot(c, path, within, choice);
+    if (!code && c->from && strcmp(c->from, within) != 0)
+        code = catalog_resolve(choice->catalog, &c->volumes.client, c->job.timeout_ms, c->from, &named);
+    choice->from = named;
+    if (!code && within[0]) code = catalog_find_at(choice->catalog, path, within, &choice->from);
     if (code) return code;
-    snprintf(choice->from, sizeof choice->from, "%s", within);
-    if (c->from && (code = name_snapshot(c, choice))) return code;
-    if (within[0] && strcmp(within, choice->from) != 0)
+    if (named && named != choice->from)
         return usage_error("undelete", "'%s' is in another snapshot than --from names", given);
     choice->given = given;
     choice->in_snapshots = within[0] != 0;
@@ -113,15 +91,12 @@ static int locate(struct command *c, const char *given, struct choice *choice)
 static char *advice_for(const struct choice *choice)
 {
     struct buf text = {0};
-    char *name = str_printf("%.*s", (int)choice->snapshot->name.n, (const char *)choice->snapshot->name.p);
+    char *name = catalog_name(choice->catalog, choice->snapshot);
     buf_printf(&text, "an undelete has begun; finish it with `quorumfs undelete");
-    const bool is_in_list = choice->in_snapshots && !choice->snapshot->volume;
-    char *path = is_in_list ? str_printf("/" KV_SNAPSHOTS_NAME "/%s%s", name, choice->path) : NULL;
     text_shell_option(&text, "--from", name);
     if (strcmp(choice->path, choice->target) != 0) text_shell_option(&text, "--to", choice->target);
     put_u8(&text, ' ');
-    text_shell_inline(&text, path ? path : choice->path);
-    free(path);
+    text_shell_inline(&text, choice->path);
     if (text.n >= FS_VOLUME_ADVICE_MAX) buf_clear(&text);
     buf_printf(&text, "%s", text.n ? "`" : "an undelete has begun; repeat its command to finish it");
     free(name);
@@ -168,7 +143,7 @@ static int restore(struct command *c, struct choice *choice, bool *restored)
     *restored |= job->progress.entries > 0;
     undelete_print_result(job, choice->target, &choice->version);
     code = choice_verify(&c->resolver, choice, false);
-    if (!code && !choice->from[0]) choice_mention_older(&c->resolver, choice, false);
+    if (!code && !choice->from) choice_mention_older(&c->resolver, choice, false);
     return code;
 }
 
@@ -209,13 +184,13 @@ static int check_arguments(const struct command *c, const struct parsed_line *pa
     if (unnamed) return usage_error("undelete", "name the PATH to restore");
     if (c->list && (c->from || c->to || c->replace))
         return usage_error("undelete", "--list cannot be combined with --from, --to or --replace");
-    if (c->from && (!c->from[0] || strlen(c->from) > FS_NAME_MAX))
+    if (c->from && !c->from[0])
         return fail(EXIT_FAILED, "there is no snapshot named '%s'; see `quorumfs snapshot list`", c->from);
     if (c->to && c->replace) return usage_error("undelete", "--replace cannot be combined with --to");
     if (c->job.files_only && (c->replace || c->list))
         return usage_error("undelete", "--files-only cannot be combined with --replace or --list");
     if (c->to && parsed->count > 1) return usage_error("undelete", "--to needs a single PATH");
-    if (c->job.despite_locks && !c->replace) return usage_error("undelete", "--force needs --replace");
+    if (c->job.copy.despite_locks && !c->replace) return usage_error("undelete", "--force needs --replace");
     if (c->rollback.no_undo && !(c->replace && c->from))
         return usage_error("undelete", "--no-undo needs --replace and --from");
     return c->rollback.dry_run && !c->replace ? usage_error("undelete", "--dry-run needs --replace") : 0;
@@ -248,7 +223,7 @@ static int run_as_user(const struct command *c, const struct parsed_line *parsed
 int cmd_undelete(int argc, char **argv)
 {
     struct command c = {.rollback.identity = io_identity_path(),
-                        .job = {.timeout_ms = DEFAULT_TIMEOUT_MS, .warn = undelete_warn, .caller = geteuid()}};
+                        .job = {.timeout_ms = DEFAULT_TIMEOUT_MS, .warn = undelete_warn, .copy.caller = geteuid()}};
     struct parsed_line parsed;
     int code = options_parse(&command_line, argc, argv, &c, &parsed);
     if (!code) code = check_arguments(&c, &parsed);
@@ -271,7 +246,7 @@ int cmd_undelete(int argc, char **argv)
     code = undelete_print_omitted(&c.job, code);
     resolver_free(&c.resolver);
     cli_client_close(client);
-    omap_free(c.job.copied);
+    omap_free(c.job.copy.copied);
     free(c.rollback.choices);
     int flushed = kv_flush();
     return code ? code : flushed;

@@ -9,8 +9,8 @@
  * is known to be readable. */
 bool undelete_prefer_readable(struct backup_history *history, const char *path, bool replaces,
                               struct backup_version *version);
-/* Reads the files in job->copied, if that is set, and frees the set. `path` is the version's. It names each unreadable
- * file, and returns an exit code. With `replaces`, nothing has been copied yet. */
+/* Reads the files in job->copy.copied, if that is set, and frees the set. `path` is the version's. It names each
+ * unreadable file, and returns an exit code. With `replaces`, nothing has been copied yet. */
 int undelete_verify(struct backup_history *history, const struct backup_version *version, const char *path,
                     bool replaces, struct backup_job *job);
 /* Reads all files of the version, and names the unreadable ones. It follows a successful undelete_verify() for a

@@ -42,10 +42,17 @@ static void print_action(const char *verb, const char *target, const char *relat
     putchar('\'');
 }
 
-void undelete_print_replaced(const char *target, struct slice snapshot, uint64_t changed)
+static void print_date(const struct backup_version *version)
 {
-    print_action("made", target, "equal to", snapshot);
+    char date[IO_DATE_MAX];
+    if (version->taken_s) printf("that snapshot has the state of %s\n", io_date(version->taken_s, date));
+}
+
+void undelete_print_replaced(const char *target, const struct backup_version *version, uint64_t changed)
+{
+    print_action("made", target, "equal to", version->snapshot);
     printf(": changed %s\n", counted(changed, "entry", "entries").text);
+    print_date(version);
 }
 
 int undelete_print_incomplete(const struct backup_job *job, const char *target, int code)
@@ -71,8 +78,9 @@ void undelete_print_result(const struct backup_job *job, const char *target, con
     }
     print_action("restored", target, "from", snapshot);
     printf(": %s", counted(job->progress.entries, "entry", "entries").text);
-    if (job->kept) printf("; left %s alone", counted(job->kept, "changed entry", "changed entries").text);
+    if (job->copy.kept) printf("; left %s alone", counted(job->copy.kept, "changed entry", "changed entries").text);
     putchar('\n');
+    print_date(version);
     fflush(stdout);
 }
 

@@ -20,6 +20,6 @@ int undelete_print_incomplete(const struct backup_job *job, const char *target, 
 /* Returns `code`, or EXIT_PARTIAL if that is 0 and the job has passed over an omitted volume. */
 int undelete_print_omitted(const struct backup_job *job, int code);
 void undelete_print_result(const struct backup_job *job, const char *target, const struct backup_version *version);
-void undelete_print_replaced(const char *target, struct slice snapshot, uint64_t changed);
+void undelete_print_replaced(const char *target, const struct backup_version *version, uint64_t changed);
 
 #endif

@@ -125,14 +125,29 @@ static int copy(struct backup_job *job, struct mounted_versions *all, const stru
 {
     if (mounted_undelete(job, all, &all->v[version->age], target))
         return undelete_print_incomplete(job, target, fail(EXIT_FAILED, "%s", job->message));
-    if (job->progress.entries || !(job->denied || job->damaged)) undelete_print_result(job, target, version);
-    if (job->adopted)
-        notice("note: %s you or your group as the new owner", counted(job->adopted, "entry has", "entries have").text);
+    if (job->progress.entries || !(job->copy.denied || job->damaged)) undelete_print_result(job, target, version);
+    if (job->copy.adopted)
+        notice("note: %s you or your group as the new owner",
+               counted(job->copy.adopted, "entry has", "entries have").text);
     int code = undelete_verify(&all->history, version, all->current, false, job);
-    if (!job->denied) return job->damaged ? EXIT_FAILED : code;
+    if (!job->copy.denied) return job->damaged ? EXIT_FAILED : code;
     return fail(EXIT_FAILED,
                 "you may not read or create %s; restore to a directory of yours with --to, ask the owner, or use sudo",
-                counted(job->denied, "entry", "entries").text);
+                counted(job->copy.denied, "entry", "entries").text);
+}
+
+static int refuse_rivals(struct mounted_versions *all, const struct mounted_version *own)
+{
+    char date[IO_DATE_MAX];
+    const struct mounted_version *pair[] = {own, mounted_versions_rival(all, own)};
+    if (!pair[1]) return 0;
+    fail(EXIT_FAILED, "two snapshots are named '%s'; omit --from, and give one of these as the PATH:", own->snapshot);
+    for (size_t i = 0; i < 2; i++) {
+        char *path = mounted_version_path(all, pair[i]);
+        notice("  %s  %s", io_date(pair[i]->taken_s, date), path);
+        free(path);
+    }
+    return EXIT_FAILED;
 }
 
 static int restore(const struct undelete_request *request, struct mounted_versions *all, bool *restored)
@@ -148,11 +163,13 @@ static int restore(const struct undelete_request *request, struct mounted_versio
     bool found = from ? backup_version_at(&all->history, mounted_versions_named(all, from), &version)
                       : undelete_choose(&all->history, target, false, &version) != BACKUP_NO_VERSION;
     if (!found) return not_found(all, from);
+    if (from && refuse_rivals(all, &all->v[version.age])) return EXIT_FAILED;
     bool needs_check =
         request->verifies && (from || !undelete_prefer_readable(&all->history, all->current, false, &version));
-    struct backup_job job = {.warn = undelete_warn, .caller = geteuid(), .copied = needs_check ? omap_new() : NULL};
+    struct backup_job job = {
+        .warn = undelete_warn, .copy.caller = geteuid(), .copy.copied = needs_check ? omap_new() : NULL};
     code = copy(&job, all, &version, target);
-    omap_free(job.copied);
+    omap_free(job.copy.copied);
     *restored |= job.progress.entries > 0;
     if (!code && !from) undelete_mention_older(&all->history, &version, all->current, false);
     return undelete_print_omitted(&job, code);

@@ -6,6 +6,7 @@
 
 #include "admin/client/host/kept_pages.h"
 #include "admin/client/words.h"
+#include "admin/hold/hold.h"
 #include "base/format.h"
 #include "cli/backup/rollback.h"
 #include "cli/backup/undelete_text.h"
@@ -30,8 +31,8 @@ static int run(const struct history_request *request, const char *path,
     struct command c = {.request = request,
                         .job = {.timeout_ms = request->volumes->timeout_ms,
                                 .warn = undelete_warn,
-                                .caller = geteuid(),
-                                .despite_locks = request->force}};
+                                .copy.caller = geteuid(),
+                                .copy.despite_locks = request->force}};
     if (!path[0]) return fail(EXIT_FAILED, "the root of the cluster is no volume; name a directory in it");
     int code = resolver_open(&c.resolver, request->scope, &request->volumes->client, &c.job);
     if (!code) code = resolver_catalog(&c.resolver, path, &catalog);
@@ -47,7 +48,6 @@ static int run(const struct history_request *request, const char *path,
 static int roll_back(struct command *c, const struct catalog *catalog)
 {
     const struct history_request *q = c->request;
-    const struct fs_snapshot *snapshot;
     struct choice choice = {.given = q->given, .catalog = catalog};
     struct buf entry = {0};
     const int err = volumes_fetch_one(q->volumes, q->path, &entry, &(struct kv_volume){0});
@@ -55,10 +55,9 @@ static int roll_back(struct command *c, const struct catalog *catalog)
     if (err == -ENODEV)
         return fail(EXIT_FAILED, "%s is not a volume; `quorumfs undelete --replace` rolls back any directory", q->path);
     if (err && err != -ENOENT) return catalog_failed(err, "find the volume");
-    if (catalog_find(catalog, q->from, &snapshot)) return EXIT_FAILED;
+    if (catalog_find(catalog, q->from, &choice.from)) return EXIT_FAILED;
     snprintf(choice.path, sizeof choice.path, "%s", q->path);
     snprintf(choice.target, sizeof choice.target, "%s", q->path);
-    snprintf(choice.from, sizeof choice.from, "%s", q->from);
     const struct rollback rollback = {.cluster = q->cluster,
                                       .identity = io_identity_path(),
                                       .dry_run = q->dry_run,
@@ -173,4 +172,74 @@ int volume_clone_discard(const struct history_request *request)
 {
     const int code = check_target(request->target);
     return code ? code : run(request, request->target, discard_clone);
+}
+
+/* ---- deleting ---- */
+
+/* Returns an exit code. */
+static int confirm_deletion(const struct history_request *q, const struct fs_volume *volume, uint32_t snapshots)
+{
+    char reply[sizeof "yes\n"] = "";
+    const bool can_ask = isatty(STDIN_FILENO) && isatty(STDERR_FILENO);
+    printf("%s the volume %s with %s (%s) and %s\n", q->yes ? "deleting" : "this would delete",
+           text_show(slice_str(q->path)).text,
+           counted(volume->used.files, "file or directory", "files and directories").text,
+           sized(volume->used.bytes).text, counted(snapshots, "snapshot", "snapshots").text);
+    fflush(stdout);
+    if (q->yes) return 0;
+    if (can_ask) fputs("Delete it? [y/N] ", stderr);
+    if (can_ask && fgets(reply, sizeof reply, stdin) && rpmatch(reply) == 1) return 0;
+    return fail(EXIT_FAILED, "nothing was deleted%s",
+                can_ask ? "" : "; add --yes, because there is no terminal to ask");
+}
+
+/* The trial refuses an identity that could delete the files, but not the volume. */
+static int examine_volume(const struct history_request *q, struct fs_volume *volume, uint32_t *snapshots)
+{
+    struct volumes *v = q->volumes;
+    struct volume_snapshots own = {0};
+    struct kv_volume entry = {0};
+    struct buf bytes = {0};
+    int err = volumes_fetch_one(v, q->path, &bytes, &entry);
+    if (!err) err = volumes_check_parent(v, FS_ROOT_INO);
+    if (err == -ENOSPC || err == -ENOMEM) err = 0;
+    if (!err) err = volume_snapshots_fetch(&v->client, v->timeout_ms, entry.volume.id, NULL, &own);
+    *volume = entry.volume;
+    *snapshots = own.history.count;
+    volume_snapshots_free(&own);
+    buf_free(&bytes);
+    if (!err) return 0;
+    return fail(err == -ETIMEDOUT ? EXIT_UNREACHABLE : EXIT_FAILED, "cannot delete %s: %s", q->path,
+                volumes_explain(err));
+}
+
+/* The caller frees the result. */
+static char *deletion_advice(const char *path)
+{
+    struct buf text = {0};
+    buf_printf(&text, "its deletion has begun; finish it with `quorumfs volume delete --recursive");
+    text_shell_option(&text, "--absolute", path);
+    if (text.n >= FS_VOLUME_ADVICE_MAX) buf_clear(&text);
+    buf_printf(&text, "%s", text.n ? "`" : "its deletion has begun; repeat that command");
+    return (char *)text.p;
+}
+
+int volume_delete_recursively(const struct history_request *q)
+{
+    struct cli_client *client = &q->volumes->client;
+    struct fs_volume volume;
+    uint32_t snapshots;
+    int code = examine_volume(q, &volume, &snapshots);
+    if (!code) code = confirm_deletion(q, &volume, snapshots);
+    if (code) return code;
+    char *advice = deletion_advice(q->path);
+    struct backup_job job = {
+        .loop = client->loop, .kv = client->kv, .timeout_ms = q->volumes->timeout_ms, .advice = advice};
+    job.holds = holds_new(job.loop, job.kv, job.timeout_ms);
+    catalog_job_interruptible(&job);
+    if (backup_delete_volume(&job, volume.id, q->path)) code = catalog_job_failed(&job, client);
+    if (code && job.changed) fail(code, "%s is unfinished: %s", q->path, advice);
+    holds_free(job.holds);
+    free(advice);
+    return code;
 }

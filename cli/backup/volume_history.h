@@ -1,4 +1,4 @@
-/* volume_history.h - `quorumfs volume rollback` and `volume clone`. The functions return an exit code. */
+/* volume_history.h - `quorumfs volume rollback`, `clone` and `delete --recursive`. Each returns an exit code. */
 #ifndef QFS_CLI_BACKUP_VOLUME_HISTORY_H
 #define QFS_CLI_BACKUP_VOLUME_HISTORY_H
 
@@ -12,13 +12,14 @@ struct history_request {
     const char *path, *target;   /* in the cluster; only a clone has a target */
     const char *from;            /* the name of a snapshot; NULL for a clone of the present state */
     struct fs_amount limit;
-    uint32_t limits_given; /* as for volumes_set() */
-    bool absolute, dry_run, force, no_undo, no_verify;
+    uint32_t limits_given; /* KV_VOLUME_BYTES, KV_VOLUME_FILES or both */
+    bool absolute, dry_run, force, no_undo, no_verify, yes;
 };
 
 int volume_rollback(const struct history_request *request);
 int volume_clone(const struct history_request *request);
 /* Removes the unfinished clone of request->target. */
 int volume_clone_discard(const struct history_request *request);
+int volume_delete_recursively(const struct history_request *request);
 
 #endif

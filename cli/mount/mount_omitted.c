@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "admin/client/identities/identity.h"
+#include "admin/client/volume_snapshots.h"
 #include "admin/client/volumes.h"
 #include "util/text.h"
 
@@ -29,6 +30,33 @@ static int fetch_volumes(struct volumes *v, struct buf *entries, uint64_t *own)
     return err;
 }
 
+static void name_rival(const struct fs_snapshot *s, const char *whose)
+{
+    char date[IO_DATE_MAX];
+    notice("the %s snapshot '%s' is of %s", whose, text_show(s->name).text, io_date(s->time / (int64_t)NS_PER_S, date));
+}
+
+/* The mount is going to refuse this name. */
+static void name_rivals(struct volumes *v, const char *snapshot, const char *subdir)
+{
+    struct volume_snapshots own;
+    struct kv_snapshot_summary summary;
+    struct kv_op list = {.code = KV_SNAPSHOT_LIST};
+    struct buf page = {0};
+    volume_snapshots_fetch(&v->client, v->timeout_ms, 0, subdir, &own);
+    const struct fs_snapshot *found = volume_snapshots_find(&own, slice_str(snapshot));
+    if (found) name_rival(found, "volume's");
+    for (bool more = true; more && cli_call(&v->client, &list, v->timeout_ms, NULL, &page) == 0; buf_clear(&page)) {
+        struct reader in = reader_of(buf_slice(&page));
+        more = kv_snapshot_summary_decode(&in, &summary) && reader_left(&in);
+        for (struct fs_snapshot s; kv_snapshot_next(&in, &s); list.off = s.id)
+            if (slice_eq(s.name, slice_str(snapshot))) name_rival(&s, "cluster's");
+        more &= !in.bad;
+    }
+    buf_free(&page);
+    volume_snapshots_free(&own);
+}
+
 static void warn(struct volumes *v, const char *snapshot, const char *subdir)
 {
     struct buf entries = {0};
@@ -37,7 +65,9 @@ static void warn(struct volumes *v, const char *snapshot, const char *subdir)
     uint64_t own = 0;
     const struct kv_op of_volume = {
         .code = KV_VSNAP_FIND, .name = slice_str(subdir + (subdir[0] == '/')), .name2 = slice_str(snapshot)};
-    if (subdir[0] && cli_call(&v->client, &of_volume, v->timeout_ms, NULL, NULL) == 0) return;
+    const int found = subdir[0] ? cli_call(&v->client, &of_volume, v->timeout_ms, NULL, NULL) : -ENODEV;
+    if (found == -ENOTUNIQ) name_rivals(v, snapshot, subdir);
+    if (found == 0 || found == -ENOTUNIQ) return;
     int err = fetch_volumes(v, &entries, &own);
     const struct kv_op find = {
         .code = KV_LOOKUP, .ino = (own ? own : FS_ROOT_INO) | FS_TAG_LIST, .name = slice_str(snapshot)};

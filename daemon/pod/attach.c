@@ -85,10 +85,10 @@ static void remove_mount(const struct attachment *a)
     unlink(a->identity);
 }
 
-/* Reads an attribute of mount/exclusive.h. A mount of 0.12.0 keeps the mode that it was started with. */
+/* Reads an attribute of mount/exclusive.h. */
 static int change_mode(const struct attachment *a, const char *name)
 {
-    return getxattr(a->point, name, NULL, 0) >= 0 || errno == ENODATA ? 0 : -errno;
+    return getxattr(a->point, name, NULL, 0) >= 0 ? 0 : -errno;
 }
 
 /* Readers keep the mount, but not the volume's lock, because a writer may start on another Node. */
@@ -165,7 +165,6 @@ static char *check_use(const struct attachment *a, bool is_refused)
     uint8_t bytes[XATTR_SIZE_MAX];
     struct kv_volume_use use;
     const ssize_t n = getxattr(a->point, MOUNT_USE_XATTR, bytes, sizeof bytes);
-    if (n < 0 && (errno == ENODATA || errno == EOPNOTSUPP)) return NULL; /* Release 0.12.0 has no such mark. */
     if (n < 0 || !kv_volume_use_decode(slice_of(bytes, (size_t)n), &use))
         return str_printf("the volume's mount on this Node fails: %s", err_text(n < 0 ? -errno : QE_FRAME));
     if (use.is_unfinished) return explain_unfinished(&use);

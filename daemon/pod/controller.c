@@ -204,7 +204,7 @@ static char *apply(const char *command, const char *value)
 }
 
 /* A standby may rely on the period of --every, so that stays. Without a value, only a cluster that has never had a
- * schedule gets one. Returns -EAGAIN until an upgrade has made the cluster able to tell. */
+ * schedule gets one. */
 static int apply_schedule(const struct pod_config *config, struct volumes *v)
 {
     const uint32_t given[] = {[KV_SNAPSHOT_HOURLY] = config->hourly,
@@ -223,7 +223,6 @@ static int apply_schedule(const struct pod_config *config, struct volumes *v)
         has_value |= given[kind] != POD_UNSET;
         summary.schedule.keep[kind] = given[kind] == POD_UNSET ? usual.keep[kind] : given[kind];
     }
-    if (!err && !has_value && kv_client_level(v->client.kv) < LEVEL_0_13) err = -EAGAIN;
     if (!err) {
         buf_clear(&bytes);
         kv_schedule_encode(&summary.schedule, &bytes);
@@ -257,7 +256,7 @@ static char *prepare_cluster(struct controller *c)
     if (!err) err = scheduled;
     cli_client_close(&volumes.client);
     c->has_prepared = !err;
-    return err && err != -EAGAIN ? str_printf("%s", volumes_explain(err)) : NULL;
+    return err ? str_printf("%s", volumes_explain(err)) : NULL;
 }
 
 /* Each new leader applies the settings, because an earlier one may have had those from before an upgrade. */

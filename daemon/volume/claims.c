@@ -542,8 +542,8 @@ static void plan_each(struct plan *p, const json_t *index, void (*plan)(struct p
     json_object_foreach((json_t *)index, name, item) plan(p, name, item);
 }
 
-/* A volume that is being restored gets its label late. An administrator or a program of 0.12.0 can replace any other
- * label, so each is read again after some time. */
+/* A volume that is being restored gets its label late. An administrator can replace any other label, so each is read
+ * again after some time. */
 json_t *claims_new_survey(const json_t *volumes, uint64_t now_ms)
 {
     const char *name;

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 
 #include "base/format.h"
+#include "base/omap_count.h"
 #include "fs/dirent.h"
 #include "fs/protect.h"
 #include "fs/accounts/quota.h"
@@ -52,6 +53,7 @@ static bool is_valid(struct fs_amount limit) { return limit.bytes <= FS_SIZE_MAX
 static bool has_too_many(const struct fs *fs)
 {
     unsigned count = 0;
+    if (omap_count_at_most(fs->map, ROW_VOLUME) < FS_VOLUMES_MAX) return false;
     for (struct fs_volume v = {0}; fs_volume_next(fs, v.id, &v);) count++;
     return count >= FS_VOLUMES_MAX;
 }

@@ -36,4 +36,10 @@ bool kv_volume_history_next(struct reader *in, struct kv_volume_history *out);
 /* Returns how many snapshots the schedule keeps. */
 uint32_t kv_schedule_total(const struct kv_schedule *schedule);
 
+/* A snapshot of a volume and one of the cluster can have the same name. That name means the volume's if the two are
+ * *twins*, which the schedules have taken together, or if the cluster's omits the volume. Otherwise they are *rivals*,
+ * and the name is refused. VSNAP_FIND then fails with -ENOTUNIQ. */
+#define KV_TWINS_APART_S 60u
+bool kv_snapshots_are_twins(const struct fs_snapshot *a, const struct fs_snapshot *b);
+
 #endif

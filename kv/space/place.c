@@ -219,6 +219,18 @@ static void record_auto_copies(struct kv__place *pl, const struct budget *b)
         propose(pl, kv__op_copies_record(budget_auto_copies(b)));
 }
 
+/* A replacement changes the number of voters twice, so the choice waits until no member is away or being removed. */
+static void record_volume_parities(struct kv__place *pl, const struct budget *b)
+{
+    const unsigned chosen_for = kv__parity_choice(pl->env.store->map).voters, voters = plan_count(b->voters);
+    const unsigned storing = plan_count(b->voters & b->eligible);
+    const bool is_settled = b->reachable == b->all && b->eligible == (b->all & ~b->witnesses);
+    if (pl->env.store->level < LEVEL_0_14 || !budget_mixes(b) || chosen_for == voters || !voters) return;
+    if (pl->view->awaits_reports || (chosen_for && chosen_for != KV__PARITY_UNCHOSEN && !is_settled)) return;
+    const uint64_t most = storing > BAND_K_MIN ? storing - BAND_K_MIN : 1;
+    propose(pl, kv__op_parity_record((uint8_t)voters, (uint8_t)min_u64(kv_volume_parities(voters, b->k), most)));
+}
+
 static void propose_action(struct kv__place *pl, const struct plan *p, const struct plan_action *action)
 {
     struct band_members holders = {0};
@@ -261,6 +273,7 @@ static void run_round(struct timer *timer)
     in->pressed = pl->round_at < pl->pressed_until;
     mark_members(pl, &plan);
     record_auto_copies(pl, &plan.budget);
+    record_volume_parities(pl, &plan.budget);
     if (!pl->env.config->manual_bands) plan_decide(&plan);
     for (uint32_t i = 0; i < plan.nactions; i++) propose_action(pl, &plan, &plan.actions[i]);
     bool is_moving = plan.waiting_bytes > 0;

@@ -483,6 +483,9 @@ static int apply_record(struct kv__store *st, const struct kv__record *rec, uint
         no_answer(st, pos, KV__SILENT);
         return 0;
     case KV_COPIES_RECORD:
+        if (st->level >= kv__op_info(op.code)->level) kv__parity_exec(st->map, &op, st->level);
+        no_answer(st, pos, KV__SILENT);
+        return 0;
     case KV_MEMBER_MARK:
     case KV_MEMBER_SILENT:
     case KV_MEMBER_SPACE:

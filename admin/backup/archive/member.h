@@ -23,6 +23,8 @@
 #define OMITTED_NEW "new"
 /* A volume's own schedule: the period of --every, and how many snapshots it keeps of each kind. */
 #define SCHEDULE_XATTR QUOTA_XATTR_PREFIX "schedule"
+/* The top directory has the time of the archive's tree, in seconds since 1970. */
+#define TIME_XATTR QUOTA_XATTR_PREFIX "time"
 /* See compression.h. */
 #define COMPRESSION_XATTR "trusted.quorumfs.compression"
 

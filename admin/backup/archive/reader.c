@@ -24,7 +24,7 @@ static struct slice take_extended_header(struct backup__reader *r, size_t length
         put_bytes(&r->header, bytes);
     if (r->header.n < total || !backup__pax_take(&r->pax, r->header.p + TAR_BLOCK, length))
         backup__source_damaged(r->source, "an extended header is incomplete or malformed");
-    else if (r->job->index) /* The backups of 0.5.0 and earlier have such names. */
+    else if (r->job->archive.index) /* The backups of 0.5.0 and earlier have such names. */
         backup__pax_hide_cut_name(r->header.p + TAR_BLOCK, length);
     return buf_slice(&r->header);
 }
@@ -70,7 +70,7 @@ static bool header_is_intact(struct archive *decoder, int status)
 static void take_entry(struct backup__reader *r, struct archive_entry *entry)
 {
     struct backup__member *member = &r->member;
-    bool own = r->job->index != 0;
+    bool own = r->job->archive.index != 0;
     buf_clear(&r->previous_path);
     put_bytes(&r->previous_path, buf_slice(&member->path));
     const char *refusal = backup__member_from_entry(member, entry, &r->pax, own);
@@ -84,7 +84,11 @@ static void take_entry(struct backup__reader *r, struct archive_entry *entry)
     if (!r->repeated) r->in_volume = own && backup__member_is_volume(member);
     r->omitted =
         r->in_volume && (backup__member_has_xattr(member, OMITTED_XATTR) || backup__member_is_unscheduled(member));
-    bool is_removal_list = r->job->base_id && r->members == 0;
+    struct slice time;
+    if (r->members == 0) r->job->archive.time_s = 0;
+    if (own && !member->path.n && backup__member_get_xattr(member, TIME_XATTR, &time))
+        backup__decimal(time, &r->job->archive.time_s);
+    bool is_removal_list = r->job->archive.base_id && r->members == 0;
     r->job->progress.entries += !r->repeated && !is_removal_list;
     r->members++;
 }
@@ -168,11 +172,11 @@ bool backup_may_be_archive(struct io_loop *loop, int fd)
     backup__reader_open(&reader, &job, fd);
     backup__reader_next(&reader);
     backup__reader_close(&reader);
-    return job.index || reader.members;
+    return job.archive.index || reader.members;
 }
 
 int backup_verify(struct backup_job *job, int fd)
 {
-    if (backup__libarchive_load(job) || read_all(job, fd) || job->index) return job->err;
+    if (backup__libarchive_load(job) || read_all(job, fd) || job->archive.index) return job->err;
     return backup_fail(job, -EINVAL, "this tar archive is not a quorumfs backup: it has no checksums to verify");
 }

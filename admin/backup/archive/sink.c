@@ -80,7 +80,7 @@ static int await_thread(struct backup__sink *s)
         uint64_t now = clock_now(io_clock(job->loop)), written = s->written;
         if (written != seen) since = now;
         seen = written;
-        if (job->stall_ms && (now - since) / NS_PER_MS >= job->stall_ms)
+        if (job->archive.stall_ms && (now - since) / NS_PER_MS >= job->archive.stall_ms)
             return backup_fail(job, -ETIME, "the output has stalled; check its reader, or raise --stall-timeout");
         backup__run_for(job, STALL_CHECK_NS);
     }
@@ -130,7 +130,7 @@ void backup__sink_close(struct backup__sink *s)
 {
     hand_over(s, true);
     await_thread(s);
-    s->job->stuck = s->busy;
+    s->job->archive.stuck = s->busy;
     if (s->busy) return;
     ZSTD_freeCCtx(s->zstd);
     buf_free(&s->filling);

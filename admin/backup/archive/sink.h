@@ -11,7 +11,7 @@ struct backup__sink *backup__sink_open(struct backup_job *job, int fd, bool comp
 void backup__sink_write(struct backup__sink *sink, struct slice bytes);
 /* Starts writing what has been buffered. */
 void backup__sink_flush(struct backup__sink *sink);
-/* Waits for all output and frees the sink, or sets job->stuck. */
+/* Waits for all output and frees the sink, or sets job->archive.stuck. */
 void backup__sink_close(struct backup__sink *sink);
 
 #endif

@@ -132,9 +132,9 @@ struct backup__source *backup__source_open(struct backup_job *job, int fd, struc
     int sealed = backup__seal_first(s->unread, &s->seal);
     if (sealed == QE_VERSION) backup_fail(job, sealed, "the backup is damaged or needs a newer release of quorumfs");
     if (sealed == QE_CORRUPT) backup__source_damaged(s, "the first header is invalid");
-    job->index = s->seal.index;
-    job->id = s->seal.id;
-    job->base_id = s->seal.base_id;
+    job->archive.index = s->seal.index;
+    job->archive.id = s->seal.id;
+    job->archive.base_id = s->seal.base_id;
     backup__seal_record(&s->seal, false, s->first_record);
     return s;
 }

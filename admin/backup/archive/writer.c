@@ -92,11 +92,12 @@ static struct archive *new_encoder(struct backup__writer *w, const char *options
 struct backup__writer *backup__writer_open(struct backup_job *job, int fd, bool compress)
 {
     struct backup__writer *w = xmalloc(sizeof *w);
-    *w = (struct backup__writer){.job = job,
-                                 .sink = backup__sink_open(job, fd, compress),
-                                 .seal = {.id = job->id, .base_id = job->base_id, .index = job->index},
-                                 .utf8 = newlocale(LC_CTYPE_MASK, "C.UTF-8", NULL),
-                                 .entry = libarchive.entry_new()};
+    *w = (struct backup__writer){
+        .job = job,
+        .sink = backup__sink_open(job, fd, compress),
+        .seal = {.id = job->archive.id, .base_id = job->archive.base_id, .index = job->archive.index},
+        .utf8 = newlocale(LC_CTYPE_MASK, "C.UTF-8", NULL),
+        .entry = libarchive.entry_new()};
     check(w->entry);
     w->binary = new_encoder(w, "xattrheader=SCHILY,hdrcharset=BINARY");
     w->text = new_encoder(w, "xattrheader=SCHILY");

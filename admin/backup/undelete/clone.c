@@ -14,6 +14,7 @@
 #include <stdlib.h>
 
 #include "admin/backup/undelete/copied_volumes.h"
+#include "admin/backup/remove.h"
 #include "admin/backup/undelete/copier.h"
 #include "admin/backup/undelete/reopened.h"
 #include "base/format.h"
@@ -22,7 +23,7 @@
 
 #define TEMPORARY_FORMAT "clone-%.*s-%" PRIu64
 
-enum { TEMPORARY_STEM_MAX = 200, PAGE_BYTES = 64 * KIB };
+enum { TEMPORARY_STEM_MAX = 200 };
 
 /* It is stored as these numbers in decimal, each followed by a space. */
 struct record {
@@ -125,76 +126,14 @@ static int delete_temporary(struct draft *d)
 
 /* ---- discarding ---- */
 
-struct subdirectory {
-    uint64_t parent, ino;
-    char *name;
-};
-
-static void submit(struct backup__pipeline *pipeline, uint64_t ino, struct kv_op op)
-{
-    struct backup__inode *inode = backup__inode_existing(pipeline, ino, slice_str("the unfinished clone"));
-    backup__inode_change(inode, &op);
-    backup__inode_release(inode);
-}
-
-/* Appends the directories in `dir` to `found`, and removes its other entries. */
-static void remove_leaves(struct backup__pipeline *pipeline, uint64_t dir, struct buf *found)
-{
-    struct backup_job *job = pipeline->job;
-    struct backup__request request = {0};
-    struct buf after = {0};
-    struct fs_attr attr;
-    struct slice name;
-    while (!job->err && !request.reply.off) {
-        const struct kv_op op = {.code = KV_READDIR, .ino = dir, .name = buf_slice(&after), .len = PAGE_BYTES};
-        backup__start(job, &request, &op);
-        const int err = backup__finish(job, &request);
-        if (err) backup_fail(job, err, "cannot list the unfinished clone: %s", err_text(err));
-        for (struct reader in = reader_of(request.reply.data); !job->err && kv_dirent_next(&in, &name, &attr);) {
-            buf_clear(&after);
-            put_bytes(&after, name);
-            if (S_ISREG(attr.mode) || S_ISDIR(attr.mode)) /* A listing does not show the protecting flags. */
-                submit(pipeline, attr.ino, (struct kv_op){.code = KV_SETFLAGS, .mode = FS_FLAGS_ALL});
-            if (S_ISDIR(attr.mode))
-                buf_append(found, &(struct subdirectory){dir, attr.ino, str_printf("%s", backup__text(&after))},
-                           sizeof(struct subdirectory));
-            else
-                submit(pipeline, dir, (struct kv_op){.code = KV_UNLINK, .name = name});
-        }
-    }
-    buf_free(&request.data);
-    buf_free(&after);
-}
-
-static void empty_draft(struct draft *d)
-{
-    struct backup__pipeline pipeline;
-    struct subdirectory dir;
-    struct buf found = {0};
-    backup__pipeline_init(&pipeline, d->job, false);
-    remove_leaves(&pipeline, d->id, &found);
-    for (size_t at = 0; at < found.n; at += sizeof dir) {
-        memcpy(&dir, found.p + at, sizeof dir);
-        remove_leaves(&pipeline, dir.ino, &found);
-    }
-    for (size_t at = found.n; at; at -= sizeof dir) {
-        memcpy(&dir, found.p + at - sizeof dir, sizeof dir);
-        submit(&pipeline, dir.parent, (struct kv_op){.code = KV_RMDIR, .name = slice_str(dir.name)});
-        free(dir.name);
-    }
-    backup__pipeline_finish(&pipeline);
-    buf_free(&found);
-}
-
 /* Without its record, no repetition continues what is left. None of these steps needs free space. */
 static int discard(struct draft *d)
 {
     const char *path = backup__text(&d->path);
-    if (d->is_ours && !backup__copy_begin(d->job, d->id, &(struct fs_volume_settings){0}, path) &&
-        !delete_temporary(d)) {
+    if (d->is_ours && !backup__mark(d->job, d->id, d->job->advice, path) && !delete_temporary(d)) {
         const int err =
             call(d, (struct kv_op){.code = KV_REMOVEXATTR, .ino = d->id, .name = slice_str(FS_CLONE_XATTR)});
-        if (!judge(d, err == -ENODATA ? 0 : err, "discard the unfinished clone")) empty_draft(d);
+        if (!judge(d, err == -ENODATA ? 0 : err, "discard the unfinished clone")) backup__empty(d->job, d->id, path);
     }
     const int err = call(d, (struct kv_op){.code = KV_VOLUME_DELETE, .ino = d->parent, .name = d->name});
     if (err) return backup_fail(d->job, err, "cannot delete the volume " PATH_FORMAT ": %s", path, err_text(err));
@@ -221,7 +160,7 @@ static int open_draft(struct draft *d, struct backup_job *job, const char *targe
     if (!backup__settings_of(job, at.ino, &settings) || settings.volume.id != at.ino)
         return backup_fail(job, -ENODEV, PATH_FORMAT " is in the way, and is no unfinished clone; rename it",
                            backup__text(&d->path));
-    if (backup__copy_hold(job, at.ino, backup__text(&d->path))) return job->err;
+    if (backup__hold(job, at.ino, backup__text(&d->path))) return job->err;
     /* The previous holder may have published it meanwhile. */
     const uint64_t held = at.ino;
     at.ino = d->parent;
@@ -247,7 +186,7 @@ static int create_draft(struct draft *d, const struct backup_clone *clone)
     uint64_t id;
     const int err = backup__copy_create(d->job, d->parent, d->name, &clone->settings, &id);
     if (err == -EEXIST) return backup_fail(d->job, -EBUSY, "another command has just begun the same clone");
-    if (judge(d, err, "create the clone") || backup__copy_hold(d->job, id, backup__text(&d->path))) return d->job->err;
+    if (judge(d, err, "create the clone") || backup__hold(d->job, id, backup__text(&d->path))) return d->job->err;
     d->id = id;
     d->is_ours = true;
     d->record = (struct record){.source = clone->settings.volume.id, .is_live = !clone->from};
@@ -397,8 +336,6 @@ int backup_clone_check(struct backup_job *job, struct backup_clone *clone)
 {
     struct fs_attr root;
     const struct fs_volume *volume = &clone->settings.volume;
-    if (kv_client_level(job->kv) < LEVEL_0_13)
-        return backup_fail(job, -EOPNOTSUPP, "clones need release 0.13.0 on every member; see `quorumfs status`");
     const uint64_t tag = clone->from ? fs_snapshot_tag(clone->from->id) : 0;
     if (backup_find(job, clone->from, clone->source, &root, NULL) ||
         !backup__settings_of(job, root.ino | tag, &clone->settings) || volume->id != root.ino)

@@ -72,11 +72,12 @@ static size_t find_interrupted(struct backup_history *history, const char *targe
     return id ? age : min_u64(read_mark_of_user(h, 0, &dir), history->count);
 }
 
-static void count_pair(void *ctx, struct backup__member *older, struct backup__member *newer)
+static void count_pair(void *ctx, struct backup__pair *pair)
 {
+    pair->skips_older = false; /* It tells that an older snapshot has the files of an omitted volume. */
     struct backup_count *count = ctx;
     count->compared++;
-    count->missing += !newer;
+    count->missing += !pair->newer;
 }
 
 /* Only the directories need a scan. */

@@ -12,18 +12,21 @@
  * fs_volume_create(), which does not make the job fail. */
 int backup__copy_create(struct backup_job *job, uint64_t parent, struct slice name,
                         const struct fs_volume_settings *settings, uint64_t *id);
-/* These three return job->err, and `path` is for messages. The first holds the volume. The second marks it with
- * job->advice, and gives it the remaining options. The third sets its limits and schedule, and removes the mark. */
-int backup__copy_hold(struct backup_job *job, uint64_t id, const char *path);
+/* These four return job->err, and `path` is for messages. The first holds the volume. The second marks a held one as
+ * unfinished, or with an empty advice as finished. The third marks it with job->advice, and gives it the remaining
+ * options. The fourth sets its limits and schedule, and removes the mark. */
+int backup__hold(struct backup_job *job, uint64_t id, const char *path);
+int backup__mark(struct backup_job *job, uint64_t id, const char *advice, const char *path);
 int backup__copy_begin(struct backup_job *job, uint64_t id, const struct fs_volume_settings *settings,
                        const char *path);
 int backup__copy_finish(struct backup_job *job, uint64_t id, const struct fs_volume_settings *settings,
                         const char *path);
 
-/* Creates and begins a copy of job->snapshot's volume `member` in the directory `ino`, which is at `path`. It may have
- * been begun before. Returns false if the job has failed, or if the files go into the volume around it. */
-bool backup__copy_volume(struct backup_job *job, const struct backup__member *member, uint64_t ino, const char *path,
-                         bool in_place, struct fs_volume_settings *settings);
+/* Creates and begins a copy of job->snapshot's volume `member` in the directory `ino`, which is `name` in its parent,
+ * and is to be at `path`. It may have been begun before. Returns false if the job has failed, or if the files go into
+ * the volume around it. */
+bool backup__copy_volume(struct backup_job *job, const struct backup__member *member, uint64_t ino, struct slice name,
+                         const char *path, bool in_place, struct fs_volume_settings *settings);
 /* Removes the attributes that tie a volume to its Kubernetes claim or to its making. */
 void backup__copy_drop_labels(struct backup__member *member);
 

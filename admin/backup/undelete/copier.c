@@ -5,13 +5,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "admin/backup/volumes.h"
+#include "admin/backup/marks.h"
 #include "admin/hold/hold.h"
 
 /* The value of UNFINISHED_XATTR is the id of the snapshot, followed by this if the copy has created the directory. */
 #define CREATED_SUFFIX " created"
 
-/* The copier waits for the pipeline when it has so many unfinished files with several names. */
+/* The copier waits for the pipeline when it has so many unfinished files with several names, or drafts. */
 #define UNSETTLED_MAX ((size_t)8 * KV_WINDOW)
 
 /* The survivor may be gone by now, or be in another volume than the directory. The member is then copied. */
@@ -22,43 +22,11 @@ struct attempt {
     struct buf shown;
 };
 
-struct backup__links {
-    struct omap *copying; /* as copier.copies, but to the struct copying of one that may be unfinished */
-    struct buf attempts;  /* those whose replies have not been examined */
-};
-
 static void settle_links(struct backup__copier *c);
-
-struct mark {
-    uint32_t snapshot; /* 0: there is no mark */
-    bool created;
-};
 
 static bool is_in_place(const struct backup__copier *c) { return slice_eq(buf_slice(&c->from), buf_slice(&c->to)); }
 
 /* ---- marks ---- */
-
-static struct mark read_mark(struct backup_job *job, uint64_t tag, const struct fs_attr *dir)
-{
-    struct backup__request request = {0};
-    struct mark mark = {0};
-    uint64_t id;
-    if (!S_ISDIR(dir->mode) || !dir->has_xattr) return mark;
-    backup__start(job, &request,
-                  &(struct kv_op){.code = KV_GETXATTR, .ino = dir->ino | tag, .name = slice_str(UNFINISHED_XATTR)});
-    int err = backup__finish(job, &request);
-    size_t digits = backup__decimal(request.reply.data, &id);
-    if (err >= 0 && id <= UINT32_MAX) mark = (struct mark){(uint32_t)id, digits < request.reply.data.n};
-    if (err < 0 && err != -ENODATA && err != -ENOENT && err != -ESTALE)
-        backup_fail(job, err, "cannot read the attributes of a directory: %s", err_text(err));
-    buf_free(&request.data);
-    return mark;
-}
-
-uint32_t backup_unfinished(struct backup_job *job, const struct fs_snapshot *snapshot, const struct fs_attr *dir)
-{
-    return read_mark(job, snapshot ? fs_snapshot_tag(snapshot->id) : 0, dir).snapshot;
-}
 
 static void set_mark(struct backup__copier *c, struct backup__directory *dir, bool created)
 {
@@ -71,27 +39,10 @@ static void set_mark(struct backup__copier *c, struct backup__directory *dir, bo
 
 void backup__copier_begin_change(struct backup__copier *c)
 {
-    if (!c->top_may_be_marked) return;
-    c->top_may_be_marked = false;
-    set_mark(c, (struct backup__directory *)(c->stack.p + c->top) - 1, false);
-}
-
-/* No program has a use for the sticky bit on an object that only its owner can access. */
-static uint32_t bare_mode(uint32_t mode) { return (mode & (S_IFMT | S_IRWXU)) | S_ISVTX; }
-
-bool backup__copier_is_bare(const struct backup__copier *c, const struct fs_attr *wanted, const struct fs_attr *found)
-{
-    if ((wanted->mode & S_IFMT) != (found->mode & S_IFMT) || S_ISREG(found->mode)) return false;
-    if (found->ino == wanted->ino || found->mtime != found->btime || found->uid != wanted->uid) return false;
-    if (S_ISLNK(found->mode)) return c->resuming && found->size == wanted->size;
-    return (found->mode & (S_ISVTX | S_IRWXG | S_IRWXO)) == S_ISVTX && found->size == 0 && found->rdev == wanted->rdev;
-}
-
-/* A run in a mount leaves its directories so until it has filled them. */
-static bool is_left_by_user(const struct fs_attr *wanted, const struct fs_attr *found)
-{
-    return found->ino != wanted->ino && found->uid == wanted->uid && found->mode != wanted->mode &&
-           (found->mode & ~(uint32_t)S_ISGID) == bare_mode(S_IFDIR | S_IRWXU);
+    if (!c->top || c->stack.n < c->top) return;
+    struct backup__directory *top = (struct backup__directory *)(c->stack.p + c->top) - 1;
+    if (top->awaits_mark) set_mark(c, top, false);
+    top->awaits_mark = false;
 }
 
 /* ---- directories ---- */
@@ -109,6 +60,8 @@ static struct backup__directory *push(struct backup__copier *c, struct backup__i
         c->stack.n ? backup__copier_sides(c, backup__copier_current(c)->sides, member) : backup__copier_first_sides(c);
     const struct backup__directory dir = {.inode = inode,
                                           .sides = sides,
+                                          .is_hidden =
+                                              c->clones || (c->stack.n && backup__copier_current(c)->is_hidden),
                                           .path_length = member->path.n,
                                           .mtime = member->attr.mtime,
                                           .implicit = backup__member_has_xattr(member, KV_SNAPSHOT_IMPLICIT)};
@@ -136,19 +89,23 @@ static void pop(struct backup__copier *c)
 {
     struct backup__directory *dir = backup__copier_current(c);
     const struct kv_op unmark = {.code = KV_REMOVEXATTR, .name = slice_str(UNFINISHED_XATTR)};
-    if (c->stack.n == c->top || dir->volume) {
+    const bool awaits_drafts =
+        c->pending->drafts && dir->sets_mtime && !dir->is_hidden; /* Their names change its time. */
+    if (c->stack.n == c->top || dir->volume || awaits_drafts) {
         settle_links(c);
+        if (!dir->is_hidden) backup__drafts_publish(c);
         backup__pipeline_drain(&c->pipeline);
     }
+    if (dir->draft) backup__inode_restore(dir->inode, &dir->draft->member, false);
     conclude_time(dir);
     const bool keeps_mark = dir->volume && dir->volume->volume.unfinished;
     if (dir->volume) finish_volume(c, dir);
-    if (dir->marked && !keeps_mark) backup__inode_conclude(dir->inode, &unmark);
+    if (dir->marked && !keeps_mark && dir->draft) dir->draft->marked = backup__inode_hold(dir->inode);
+    if (dir->marked && !keeps_mark && !dir->draft) backup__inode_conclude(dir->inode, &unmark);
     if (dir->marked && dir->may_have_user_mark)
         backup__inode_conclude(dir->inode, &(struct kv_op){.code = KV_REMOVEXATTR, .name = slice_str(FS_USER_MARK)});
     if (dir->is_merged) backup__merge_leave(&c->merge);
     backup__inode_release(dir->inode);
-    if (c->stack.n == sizeof *dir) omap_free(dir->sides.parity_volumes);
     c->stack.n -= sizeof *dir;
 }
 
@@ -163,9 +120,11 @@ static void merge_directory(struct backup__copier *c, const struct backup__membe
 static void begin_volume(struct backup__copier *c, struct backup__directory *dir, const struct backup__member *member)
 {
     struct fs_volume_settings settings;
+    struct slice path = slice_str(backup__text(&c->shown));
+    const struct slice name = dir->draft ? slice_str(dir->draft->name.text) : kv_path_last(&path);
     if (backup__pipeline_drain(&c->pipeline) ||
-        !backup__copy_volume(c->job, member, backup__inode_number(dir->inode), backup__text(&c->shown), is_in_place(c),
-                             &settings))
+        !backup__copy_volume(c->job, member, backup__inode_number(dir->inode), name, backup__text(&c->shown),
+                             is_in_place(c), &settings))
         return;
     dir->volume = xmalloc(sizeof settings);
     *dir->volume = settings;
@@ -175,9 +134,10 @@ static void begin_volume(struct backup__copier *c, struct backup__directory *dir
 static void complete_directory(struct backup__copier *c, const struct backup__member *member)
 {
     struct backup__directory *dir = backup__copier_current(c);
-    if (backup__has_room_for_mark(member)) set_mark(c, dir, true);
+    const bool needs_mark = !dir->is_hidden || dir->draft || backup__member_is_volume(member);
+    if (needs_mark && backup__has_room_for_mark(member)) set_mark(c, dir, true);
     if (!c->clones && !c->job->files_only && backup__member_is_volume(member)) begin_volume(c, dir, member);
-    backup__inode_restore(dir->inode, member, false);
+    if (!dir->draft) backup__inode_restore(dir->inode, member, false);
     dir->sets_mtime = true;
     c->job->progress.entries++;
 }
@@ -187,15 +147,14 @@ static void hold_again(struct backup__copier *c, uint64_t ino)
 {
     struct fs_volume_settings found;
     if (backup__settings_of(c->job, ino, &found) && found.volume.id == ino)
-        backup__copy_hold(c->job, ino, backup__text(&c->shown));
+        backup__hold(c->job, ino, backup__text(&c->shown));
 }
 
 void backup__copier_enter(struct backup__copier *c, const struct backup__member *member, const struct fs_attr *dir)
 {
-    struct mark mark = read_mark(c->job, 0, dir);
+    struct backup__mark mark = backup__read_mark(c->job, 0, dir);
     struct backup__inode *inode = backup__inode_existing(&c->pipeline, dir->ino, buf_slice(&c->shown));
-    bool completes = mark.created || (c->clones && member->path.n == 0) ||
-                     backup__copier_is_bare(c, &member->attr, dir) || is_left_by_user(&member->attr, dir);
+    const bool completes = mark.created || c->clones || backup__looks_unfinished(&member->attr, dir);
     if (completes && backup__member_is_volume(member) && !c->clones) hold_again(c, dir->ino);
     if (completes) backup__copier_begin_change(c);
     push(c, inode, member)->marked = mark.snapshot != 0;
@@ -205,7 +164,8 @@ void backup__copier_enter(struct backup__copier *c, const struct backup__member 
     if (c->stack.n != c->top) return;
     c->resuming = mark.snapshot != 0;
     backup__copier_current(c)->may_have_user_mark = dir->has_xattr && !(dir->flags & FS_FLAGS_PROTECTING);
-    c->top_may_be_marked = !completes && !(dir->flags & FS_FLAGS_PROTECTING) && backup__has_room_for_mark(member);
+    backup__copier_current(c)->awaits_mark =
+        !completes && !(dir->flags & FS_FLAGS_PROTECTING) && backup__has_room_for_mark(member);
 }
 
 /* ---- objects ---- */
@@ -229,12 +189,13 @@ struct place {
     struct backup__inode *dir;
     struct slice shown;
     struct backup__sides sides;
+    struct backup__draft *draft; /* if the object is one */
 };
 
 static struct place current_place(struct backup__copier *c)
 {
     const struct backup__directory *dir = backup__copier_current(c);
-    return (struct place){dir->inode, buf_slice(&c->shown), dir->sides};
+    return (struct place){dir->inode, buf_slice(&c->shown), dir->sides, NULL};
 }
 
 static struct slice name_at(struct place at) { return kv_path_last(&at.shown); }
@@ -257,9 +218,25 @@ static struct backup__inode *copy_file(struct backup__copier *c, const struct ba
 
 static struct backup__inode *create(const struct backup__member *member, struct place at)
 {
-    struct kv_op op = backup__creation(member, name_at(at));
-    op.mode = bare_mode(member->attr.mode);
+    struct kv_op op = backup__creation(member, at.draft ? slice_str(at.draft->name.text) : name_at(at));
+    if (S_ISDIR(op.mode)) op.mode = S_IFDIR | DRAFT_MODE;
+    if (S_ISDIR(op.mode) && at.draft) op.uid = 0;
     return backup__inode_create(at.dir, &op, at.shown);
+}
+
+/* Returns the place for a new object, which is a draft unless it is regular, hidden already, or below the top of a
+ * rollback. */
+static struct place new_place(struct backup__copier *c, const struct backup__member *member)
+{
+    struct place at = current_place(c);
+    const bool is_below_top = c->top && c->stack.n >= c->top;
+    if (S_ISREG(member->attr.mode) || backup__copier_current(c)->is_hidden || (c->replaces && is_below_top)) return at;
+    if (c->pending->draft_count >= UNSETTLED_MAX) {
+        settle_links(c);
+        backup__drafts_publish(c);
+    }
+    at.draft = backup__drafts_add(c, backup__inode_number(at.dir), name_at(at));
+    return at;
 }
 
 void backup__copier_warn_of_omitted(struct backup__copier *c, const struct backup__member *member,
@@ -275,7 +252,15 @@ void backup__copier_warn_of_omitted(struct backup__copier *c, const struct backu
 
 static void copy_directory(struct backup__copier *c, const struct backup__member *member)
 {
-    push(c, create(member, current_place(c)), member)->is_new = true;
+    const struct place at = new_place(c, member);
+    struct backup__directory *dir = push(c, create(member, at), member);
+    dir->is_new = true;
+    dir->is_hidden |= at.draft != NULL;
+    dir->draft = at.draft;
+    if (at.draft) {
+        at.draft->member.attr = member->attr;
+        put_bytes(&at.draft->member.xattrs, buf_slice(&member->xattrs));
+    }
     merge_directory(c, member, NULL);
     complete_directory(c, member);
     if (backup__member_is_excluded(member)) backup__copier_warn_of_omitted(c, member, NULL);
@@ -290,7 +275,7 @@ static bool is_admitted(struct backup__copier *c, const struct backup__member *m
 
 struct copying {
     struct backup__inode *inode;
-    bool is_shared; /* It goes to job->links too. A file with protecting flags takes no new name later. */
+    bool is_shared; /* It goes to job->copy.links too. A file with protecting flags takes no new name later. */
 };
 
 /* Returns a reference to the file that another name of the member has become, or NULL. */
@@ -299,12 +284,13 @@ static struct backup__inode *find_copy(struct backup__copier *c, const struct fs
     struct copying copying;
     struct slice key = slice_of(&attr->ino, sizeof attr->ino), row;
     const uint64_t tagged = attr->ino | fs_snapshot_tag(c->job->snapshot->id);
-    if (omap_get(c->links->copying, key, &row)) {
+    if (omap_get(c->pending->copying, key, &row)) {
         memcpy(&copying, row.p, sizeof copying);
         return backup__inode_hold(copying.inode);
     }
-    const bool found = omap_get(c->copies, key, &row) ||
-                       (replaces && c->job->links && omap_get(c->job->links, slice_of(&tagged, sizeof tagged), &row));
+    const bool found =
+        omap_get(c->copies, key, &row) ||
+        (replaces && c->job->copy.links && omap_get(c->job->copy.links, slice_of(&tagged, sizeof tagged), &row));
     return found ? backup__inode_existing(&c->pipeline, load_u64(row.p), buf_slice(&c->shown)) : NULL;
 }
 
@@ -327,10 +313,10 @@ static void copy_leaf(struct backup__copier *c, const struct backup__member *mem
 {
     const struct fs_attr *attr = &member->attr;
     const struct copying copying = {S_ISREG(attr->mode) ? copy_file(c, member, at, replaces) : create(member, at),
-                                    c->job->links && !(attr->flags & FS_FLAGS_PROTECTING)};
+                                    c->job->copy.links && !(attr->flags & FS_FLAGS_PROTECTING)};
     if (!S_ISREG(attr->mode)) backup__inode_restore(copying.inode, member, false);
     if (attr->nlink > 1)
-        omap_put(c->links->copying, slice_of(&attr->ino, sizeof attr->ino), slice_of(&copying, sizeof copying));
+        omap_put(c->pending->copying, slice_of(&attr->ino, sizeof attr->ino), slice_of(&copying, sizeof copying));
     else
         backup__inode_release(copying.inode);
 }
@@ -351,14 +337,14 @@ static bool link_to_survivor(struct backup__copier *c, const struct backup__memb
     put_bytes(&attempt.member.xattrs, buf_slice(&member->xattrs));
     put_bytes(&attempt.member.ranges, buf_slice(&member->ranges));
     put_bytes(&attempt.shown, at.shown);
-    buf_append(&c->links->attempts, &attempt, sizeof attempt);
+    buf_append(&c->pending->attempts, &attempt, sizeof attempt);
     return true;
 }
 
 /* Appends the directory to `refilled` if it gets a copy. */
 static void finish_attempt(struct backup__copier *c, struct attempt *attempt, struct buf *refilled)
 {
-    const struct place at = {attempt->dir.inode, buf_slice(&attempt->shown), attempt->dir.sides};
+    const struct place at = {attempt->dir.inode, buf_slice(&attempt->shown), attempt->dir.sides, NULL};
     if (!backup__inode_number(attempt->link) && !c->job->err) {
         if (!link_to_copy(c, &attempt->member, at, NULL)) copy_leaf(c, &attempt->member, at, NULL);
         put_bytes(refilled, slice_of(&attempt->dir, sizeof attempt->dir));
@@ -375,29 +361,29 @@ static void settle_links(struct backup__copier *c)
 {
     struct omap_iter it;
     struct buf refilled = {0};
-    if (c->links->attempts.n) backup__pipeline_drain(&c->pipeline);
-    for (size_t at = 0; at < c->links->attempts.n; at += sizeof(struct attempt))
-        finish_attempt(c, (struct attempt *)(c->links->attempts.p + at), &refilled);
+    if (c->pending->attempts.n) backup__pipeline_drain(&c->pipeline);
+    for (size_t at = 0; at < c->pending->attempts.n; at += sizeof(struct attempt))
+        finish_attempt(c, (struct attempt *)(c->pending->attempts.p + at), &refilled);
     for (size_t at = 0; at < refilled.n; at += sizeof(struct backup__directory)) {
         const struct backup__directory *dir = (struct backup__directory *)(refilled.p + at);
         conclude_time(dir);
         backup__inode_release(dir->inode);
     }
-    buf_free(&c->links->attempts);
+    buf_free(&c->pending->attempts);
     buf_free(&refilled);
-    if (omap_count(c->links->copying)) backup__pipeline_drain(&c->pipeline);
-    for (omap_seek(&it, c->links->copying, slice_of("", 1)); it.valid; omap_next(&it)) {
+    if (omap_count(c->pending->copying)) backup__pipeline_drain(&c->pipeline);
+    for (omap_seek(&it, c->pending->copying, slice_of("", 1)); it.valid; omap_next(&it)) {
         struct copying copying;
         memcpy(&copying, omap_iter_value(&it).p, sizeof copying);
         const uint64_t ino = backup__inode_number(copying.inode);
         const uint64_t tagged = load_u64(omap_iter_key(&it).p) | fs_snapshot_tag(c->job->snapshot->id);
         omap_put(c->copies, omap_iter_key(&it), slice_of(&ino, sizeof ino));
         if (copying.is_shared && !c->job->err)
-            omap_put(c->job->links, slice_of(&tagged, sizeof tagged), slice_of(&ino, sizeof ino));
+            omap_put(c->job->copy.links, slice_of(&tagged, sizeof tagged), slice_of(&ino, sizeof ino));
         backup__inode_release(copying.inode);
     }
-    omap_free(c->links->copying);
-    c->links->copying = omap_new();
+    omap_free(c->pending->copying);
+    c->pending->copying = omap_new();
 }
 
 void backup__copier_copy(struct backup__copier *c, const struct backup__member *member,
@@ -410,8 +396,9 @@ void backup__copier_copy(struct backup__copier *c, const struct backup__member *
     c->job->progress.entries++;
     backup__note_copied(c->job, &member->attr, slice_of(member->path.p, member->picked));
     if (!link_to_copy(c, member, at, replaces) && (replaces || !link_to_survivor(c, member, at)))
-        copy_leaf(c, member, at, replaces);
-    if (omap_count(c->links->copying) + c->links->attempts.n / sizeof(struct attempt) >= UNSETTLED_MAX) settle_links(c);
+        copy_leaf(c, member, new_place(c, member), replaces);
+    if (omap_count(c->pending->copying) + c->pending->attempts.n / sizeof(struct attempt) >= UNSETTLED_MAX)
+        settle_links(c);
 }
 
 void backup__copier_skip(struct backup__copier *c, const struct backup__member *member)
@@ -453,10 +440,11 @@ static void open_parents(struct backup__copier *c)
         struct slice name = kv_path_next(&path);
         put_u8(&c->shown, '/');
         put_bytes(&c->shown, name);
+        backup__text(&c->shown); /* A later terminator must not move the name. */
         bool exists = backup__copier_look_up(c, name, &attr) == 0;
-        bool may_be_ours =
-            exists && in_place && S_ISDIR(attr.mode) && attr.btime > c->job->snapshot->time &&
-            ((attr.mode & ~(uint32_t)S_ISGID) == bare_mode(attr.mode) || read_mark(c->job, 0, &attr).created);
+        bool may_be_ours = exists && in_place && S_ISDIR(attr.mode) && attr.btime > c->job->snapshot->time &&
+                           (backup__looks_unfinished(&(struct fs_attr){.uid = attr.uid}, &attr) ||
+                            backup__read_mark(c->job, 0, &attr).created);
         if (in_place && (!exists || may_be_ours) && copy_parent(c, exists ? &attr : NULL)) continue;
         if (exists)
             push(c, backup__inode_existing(&c->pipeline, attr.ino, buf_slice(&c->shown)), &plain);
@@ -472,7 +460,7 @@ static void visit_member(struct backup__copier *c, struct backup__member *member
 {
     struct slice parent = buf_slice(&member->path);
     if (c->skipped.n && kv_path_contains(buf_slice(&c->skipped), parent)) return;
-    kv_path_last(&parent);
+    if (backup__is_draft(kv_path_last(&parent)) && !c->replaces) return backup__copier_skip(c, member);
     while (backup__copier_current(c)->path_length > parent.n) pop(c);
     buf_clear(&c->shown);
     put_u8(&c->shown, '/');
@@ -503,8 +491,9 @@ void backup__copier_run(struct backup__copier *c, backup__copier_fn *visit)
 int backup__copier_open(struct backup__copier *c, struct backup_job *job, const char *from, const char *to)
 {
     *c = (struct backup__copier){
-        .job = job, .copies = omap_new(), .links = xcalloc(1, sizeof *c->links), .merge.job = job};
-    c->links->copying = omap_new();
+        .job = job, .copies = omap_new(), .pending = xcalloc(1, sizeof *c->pending), .merge.job = job};
+    c->pending->run = io_random();
+    c->pending->copying = omap_new();
     job->action = "restore";
     backup__pipeline_init(&c->pipeline, job, false);
     backup__tree_open(job, job->snapshot, &c->tree);
@@ -514,50 +503,22 @@ int backup__copier_open(struct backup__copier *c, struct backup_job *job, const 
     return job->err;
 }
 
-/* Returns the length of the path of the outermost parent that this copy has made for its top, or 0. */
-static size_t created_length(const struct backup__copier *c)
-{
-    const struct backup__directory *open = (const struct backup__directory *)c->stack.p;
-    struct slice rest = buf_slice(&c->to);
-    kv_path_last(&rest);
-    for (size_t i = 1; i < c->stack.n / sizeof *open && rest.n; i++) {
-        struct slice name = kv_path_next(&rest);
-        if (open[i].is_new) return (size_t)(name.p + name.n - c->to.p);
-    }
-    return 0;
-}
-
-/* Removes the directories that the copy has made at and above its top, unless it has restored something in them. */
-static void remove_empty_directories(struct backup__copier *c, size_t created)
-{
-    struct backup_job job = *c->job;
-    struct kv_reply reply;
-    job.err = 0;
-    for (struct slice path = buf_slice(&c->to); path.n >= created;) {
-        struct fs_attr parent = {.ino = FS_ROOT_INO};
-        struct slice name = kv_path_last(&path);
-        int err = backup__walk(&job, path, KV_PATH_FIND, &parent);
-        struct kv_op op = {.code = KV_RMDIR, .ino = parent.ino, .name = name};
-        if (!err) err = backup__call(&job, &op, &reply);
-        op.code = KV_VOLUME_DELETE;
-        if (err == -EBUSY) err = backup__call(&job, &op, &reply);
-        if (err && err != -ENOENT) return;
-    }
-    c->job->changed = false;
-}
-
 int backup__copier_close(struct backup__copier *c)
 {
-    size_t created = created_length(c);
+    const struct backup__directory *open = (const struct backup__directory *)c->stack.p;
+    const size_t up_to_top = min_u64(c->stack.n, c->top ? c->top : SIZE_MAX) / sizeof *open;
+    const bool is_one_draft = up_to_top && open[up_to_top - 1].is_hidden && !c->clones;
     if (c->stack.n < c->top) settle_links(c); /* The top is no directory. */
     while (c->stack.n) pop(c);
+    backup__drafts_publish(c);
     backup__pipeline_finish(&c->pipeline);
-    if (created && (c->job->err == -EDQUOT || c->job->err == -ENOSPC)) remove_empty_directories(c, created);
+    if (is_one_draft && c->job->err) c->job->changed = false;
+    omap_free(c->parity_volumes);
     backup__merge_finish(&c->merge);
     backup__survivors_free(&c->survivors);
     omap_free(c->copies);
-    omap_free(c->links->copying);
-    free(c->links);
+    omap_free(c->pending->copying);
+    free(c->pending);
     buf_free(&c->from);
     buf_free(&c->to);
     buf_free(&c->stack);

@@ -1,24 +1,31 @@
 /* copier.h - copies objects from a snapshot into the current tree, sharing their data. The caller decides which.
  *
- * A copy can stop at any point, and the next one recognizes what is left to do:
+ * A copy can stop at any point. A regular file is whole or absent (pipeline.h), and undelete builds every other missing
+ * object as a draft (draft.h). A clone is a draft as a whole, so its next attempt completes whatever it finds.
  *
- *   regular file   It is whole or absent (pipeline.h).
- *   directory      It has UNFINISHED_XATTR, which names the snapshot, until its entries and times are complete. The top
- *                  directory has it even if it existed before, and keeps it until everything below is complete.
- *   other objects  They, and a directory before it has that attribute, are recognized by the state in which they were
- *                  created. */
+ * The top directory has UNFINISHED_XATTR, which names the snapshot, until everything below it is complete. So has a
+ * draft, and each directory that a rollback creates below its top, which it does in place. */
 #ifndef QFS_BACKUP_COPIER_H
 #define QFS_BACKUP_COPIER_H
 
 #include "admin/backup/pipeline.h"
 #include "admin/backup/scan.h"
 #include "admin/backup/undelete/copied_volumes.h"
+#include "admin/backup/undelete/draft.h"
 #include "admin/backup/undelete/survivors.h"
 
 /* Whether a directory was in a volume with parity in the snapshot, and whether its copy is in one. */
 struct backup__sides {
     bool had_parity, has_parity;
-    struct omap *parity_volumes; /* the paths of those that the copy may enter, or NULL; the root owns it */
+};
+
+struct backup__draft {
+    uint64_t parent;
+    struct backup__draft_name name;
+    char *path;                   /* that it is to get */
+    struct backup__member member; /* A directory gets these attributes last. */
+    struct backup__inode *marked; /* a reference to it if it is to lose its mark */
+    struct backup__draft *next;
 };
 
 struct backup__directory {
@@ -28,11 +35,24 @@ struct backup__directory {
     struct backup__sides sides;
     bool implicit;
     bool is_new;                       /* It has no entries but those that this copier adds. */
+    bool is_hidden;                    /* It is a draft or a clone, or is in one. */
+    struct backup__draft *draft;       /* if it is one */
     bool sets_mtime;                   /* when it is closed */
     bool is_merged;                    /* It has a level in copier.merge. */
     bool may_have_user_mark;           /* from a run in a mount that this one completes */
+    bool awaits_mark;                  /* It is the top, and is marked before the first change. */
     bool marked;                       /* with UNFINISHED_XATTR */
     struct fs_volume_settings *volume; /* if this copy has begun it as one */
+};
+
+/* The work that a copier puts off, so that it need not wait for each reply. */
+struct backup__pending {
+    struct omap *copying;         /* as copier.copies, but to the struct copying of one that may be unfinished */
+    struct buf attempts;          /* the links whose replies have not been examined */
+    struct backup__draft *drafts; /* those that await their names */
+    size_t draft_count;
+    uint64_t run; /* a random suffix for them */
+    bool has_named_draft;
 };
 
 struct backup__copier {
@@ -48,11 +68,11 @@ struct backup__copier {
     struct backup__tree tree; /* The caller may restrict it to changes. */
     /* The remaining fields are private. */
     struct backup__survivors survivors;
-    struct backup__links *links;
+    struct backup__pending *pending;
     struct buf stack;   /* struct backup__directory, from the root down to the current one */
     struct buf skipped; /* a directory of the snapshot whose entries are not wanted */
     size_t top;         /* the size of the stack when the top directory is the current one; 0: it is not open */
-    bool top_may_be_marked;
+    struct omap *parity_volumes; /* the paths of those that the copy may enter, or NULL */
 };
 
 /* Takes the paths. Returns job->err; the caller closes the copier in any case. */
@@ -80,8 +100,15 @@ void backup__copier_warn_of_omitted(struct backup__copier *c, const struct backu
                                     const struct fs_attr *found);
 /* Must precede each change that the caller makes itself. */
 void backup__copier_begin_change(struct backup__copier *c);
-/* Returns whether an object may be one that was created for the member and has not received its attributes. */
-bool backup__copier_is_bare(const struct backup__copier *c, const struct fs_attr *wanted, const struct fs_attr *found);
+
+/* ---- copier_drafts.c ---- */
+
+/* Discards what earlier runs have left for this name in a directory. */
+void backup__drafts_discard_earlier(struct backup__copier *c, uint64_t parent, struct slice name);
+/* Does that, and returns the draft that the caller is to create for c->shown. */
+struct backup__draft *backup__drafts_add(struct backup__copier *c, uint64_t parent, struct slice name);
+/* Gives all drafts their names, unless the job has failed. All their changes must have been submitted. */
+void backup__drafts_publish(struct backup__copier *c);
 
 /* ---- undelete.c ---- */
 

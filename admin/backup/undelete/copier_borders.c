@@ -25,11 +25,11 @@ static void add_if_parity(void *paths, const struct kv_volume *entry)
 
 struct backup__sides backup__copier_first_sides(struct backup__copier *c)
 {
-    if (c->clones || kv_client_level(c->job->kv) < LEVEL_0_13) return (struct backup__sides){0};
+    if (c->clones) return (struct backup__sides){0};
     const struct fs_volume around = backup__place_of(c->job, buf_slice(&c->to)).around.volume;
-    struct omap *volumes = around.id ? NULL : omap_new();
-    if (volumes) backup__each_volume(c->job, KV_VOLUME_OPTIONS, add_if_parity, volumes);
-    return (struct backup__sides){was_in_parity_volume(c), around.parity, volumes};
+    c->parity_volumes = around.id ? NULL : omap_new();
+    if (c->parity_volumes) backup__each_volume(c->job, KV_VOLUME_OPTIONS, add_if_parity, c->parity_volumes);
+    return (struct backup__sides){was_in_parity_volume(c), around.parity};
 }
 
 struct backup__sides backup__copier_sides(const struct backup__copier *c, struct backup__sides parent,
@@ -41,8 +41,8 @@ struct backup__sides backup__copier_sides(const struct backup__copier *c, struct
         backup__member_settings(member, &settings);
         parent.had_parity = settings.volume.parity;
     }
-    if (parent.parity_volumes)
-        parent.has_parity |= omap_get(parent.parity_volumes, slice_after(buf_slice(&c->shown), 1), &(struct slice){0});
+    if (c->parity_volumes)
+        parent.has_parity |= omap_get(c->parity_volumes, slice_after(buf_slice(&c->shown), 1), &(struct slice){0});
     return parent;
 }
 

@@ -97,7 +97,7 @@ static bool exposes_to(const struct backup__merge *m, struct backup__guard entry
 
 static bool is_stranger(const struct backup__merge *m, struct backup__guard entry, uint32_t uid)
 {
-    return uid != 0 && uid != entry.uid && uid != m->job->caller;
+    return uid != 0 && uid != entry.uid && uid != m->job->copy.caller;
 }
 
 static bool exposes(const struct backup__merge *m, struct backup__guard entry)
@@ -169,7 +169,7 @@ bool backup__merge_may_fill(struct backup__merge *m, const char *path)
 {
     const struct level *dir = innermost(m);
     if (dir->is_chosen || !dir->past.mode || !dir->present.mode) return true;
-    if (dir->present.uid == dir->past.uid || dir->present.uid == m->job->caller) return true;
+    if (dir->present.uid == dir->past.uid || dir->present.uid == m->job->copy.caller) return true;
     return is_safe_stand_in(m) || refuse(m, path);
 }
 

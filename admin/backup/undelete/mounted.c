@@ -13,6 +13,7 @@
 #include "base/format.h"
 #include "fs/accounts/marks.h"
 #include "kv/path.h"
+#include "kv/proto/volume_snapshots.h"
 #include "util/listing.h"
 
 #define LIST_SUFFIX "/" KV_SNAPSHOTS_NAME
@@ -100,19 +101,10 @@ static void find_age(const struct mounted_versions *all, struct mounted_version 
     version->taken_s = (int64_t)(load_u64(value + sizeof(uint64_t)) / NS_PER_S);
 }
 
-static bool is_hidden_by_volume(const struct mounted_versions *all, const char *snapshot)
-{
-    struct stat st;
-    char *own = str_printf("%s/%s", all->own_list, snapshot);
-    bool is_hidden = all->own_list[0] && lstat(own, &st) == 0;
-    free(own);
-    return is_hidden;
-}
-
 static int add_version(struct mounted_versions *all, size_t root, const char *snapshot)
 {
     struct mounted_version version = {.unchanged = strlen(all->path + root), .root = root};
-    if (is_dot_name(snapshot) || (!root && is_hidden_by_volume(all, snapshot))) return 0;
+    if (is_dot_name(snapshot)) return 0;
     snprintf(version.path, sizeof version.path, "%s", all->path + root);
     snprintf(version.snapshot, sizeof version.snapshot, "%s", snapshot);
     all->snapshots++;
@@ -187,7 +179,28 @@ size_t mounted_versions_named(const struct mounted_versions *all, const char *sn
 {
     size_t age = 0;
     while (age < all->history.count && strcmp(all->v[age].snapshot, snapshot) != 0) age++;
+    for (size_t other = age; other < all->history.count; other++)
+        if (all->v[other].root && strcmp(all->v[other].snapshot, snapshot) == 0) return other;
     return age;
+}
+
+/* Only a scheduled snapshot has a name that nobody may choose. */
+static struct fs_snapshot snapshot_of(const struct mounted_version *v)
+{
+    const bool is_scheduled = kv_snapshot_name_problem(slice_str(v->snapshot));
+    return (struct fs_snapshot){.kind = is_scheduled ? KV_SNAPSHOT_EVERY : KV_SNAPSHOT_MANUAL,
+                                .time = v->taken_s * (int64_t)NS_PER_S};
+}
+
+const struct mounted_version *mounted_versions_rival(struct mounted_versions *all, const struct mounted_version *own)
+{
+    for (const struct mounted_version *v = all->v; own->root && v < all->v + all->history.count; v++) {
+        const struct fs_snapshot pair[] = {snapshot_of(own), snapshot_of(v)};
+        const struct backup_version version = {.age = (size_t)(v - all->v)};
+        if (v->root || strcmp(v->snapshot, own->snapshot) != 0 || kv_snapshots_are_twins(&pair[0], &pair[1])) continue;
+        return all->history.ops->is_omitted(&all->history, &version) ? NULL : v;
+    }
+    return NULL;
 }
 
 /* ---- the history of a path ---- */

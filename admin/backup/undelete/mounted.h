@@ -36,8 +36,10 @@ struct mounted_versions {
 /* Returns -EOPNOTSUPP if the mount has no .snapshots. A path that leads through the .snapshots of a volume is replaced
  * by the present one, and sets `from`. */
 int mounted_versions_find(struct mounted_versions *all);
-/* Returns the age of the version in that snapshot, or all->history.count. */
+/* Returns the age of the version in that snapshot, or all->history.count. It prefers the volume's. */
 size_t mounted_versions_named(const struct mounted_versions *all, const char *snapshot);
+/* Returns the version in a rival of that version's snapshot (kv/proto/volume_snapshots.h), or NULL. */
+const struct mounted_version *mounted_versions_rival(struct mounted_versions *all, const struct mounted_version *own);
 /* Returns the version's path on this machine, which the caller frees. */
 char *mounted_version_path(const struct mounted_versions *all, const struct mounted_version *version);
 

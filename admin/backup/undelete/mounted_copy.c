@@ -1,7 +1,7 @@
 /* mounted_copy.c - copies what a file or tree lacks from .snapshots, with the caller's own permissions.
  *
- * A file gets its name when it is complete, and nothing is overwritten. A new directory is private and sticky until it
- * is complete, by which a repeated run recognizes it. Meanwhile, the top directory records the snapshot's name. The
+ * A file gets its name when it is complete, a missing directory is built as a draft (draft.h), and nothing is
+ * overwritten. A top directory that exists records the snapshot's name meanwhile. The
  * tree is written through descriptors, so that another user of a shared directory cannot redirect the copy with a
  * symbolic link. Each object is a task, so a directory is completed after its entries, while the walk is further on. */
 #include "admin/backup/undelete/mounted.h"
@@ -12,14 +12,13 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include "admin/backup/undelete/mounted_drafts.h"
 #include "admin/backup/undelete/mounted_files.h"
 #include "admin/backup/undelete/mounted_links.h"
 #include "admin/backup/undelete/mounted_tasks.h"
 #include "base/format.h"
 #include "fs/accounts/marks.h"
 #include "util/listing.h"
-
-#define BARE_MODE (S_ISVTX | S_IRWXU)
 
 struct copy {
     const char *snapshot;
@@ -40,6 +39,7 @@ struct entry {
     const char *from, *to;
     const char *path;  /* of the copy */
     const char *route; /* Above the target, this leads to it, as "/a/b". It is "" at the target, and NULL below. */
+    size_t draft_end;  /* the length of the part of `path` that is a draft for now, or 0 */
     struct stat st;
     bool is_absent; /* This run has made `to_dir`. A lookup there would wait for the links in flight. */
 };
@@ -54,7 +54,7 @@ struct task {
     /* These are for a directory. */
     struct listing from;
     int to;
-    bool unfinished, stands_in;
+    bool unfinished;
 };
 
 static int result_of(long returned) { return returned < 0 ? -errno : 0; }
@@ -92,10 +92,10 @@ static mode_t mode_of_copy(const struct stat *st, bool same_group)
 static void count(struct copy *c, const struct stat *st, bool same_group)
 {
     c->job->progress.entries++;
-    c->job->adopted += !same_group || st->st_uid != geteuid();
+    c->job->copy.adopted += !same_group || st->st_uid != geteuid();
 }
 
-/* The mode comes last, because it ends a directory's unfinished state. */
+/* The mode comes last, because it opens the object to other users. */
 static int copy_attributes(struct task *t, int from, int to)
 {
     const struct stat *st = &t->entry.st;
@@ -118,9 +118,10 @@ static void mark(struct copy *c)
     c->marked = true;
 }
 
-static bool is_bare(const struct stat *st)
+/* Release 0.13.0 has created its directories in place. */
+static bool is_left_in_place(const struct stat *st)
 {
-    return st->st_uid == geteuid() && (st->st_mode & ~(mode_t)S_ISGID) == (S_IFDIR | BARE_MODE);
+    return st->st_uid == geteuid() && (st->st_mode & ~(mode_t)S_ISGID) == (S_IFDIR | DRAFT_MODE);
 }
 
 /* ---- files ---- */
@@ -189,12 +190,26 @@ static bool looks_equal(const struct stat *a, const struct stat *b)
 
 static struct slice link_key(const struct entry *e) { return slice_of(&e->st.st_ino, sizeof e->st.st_ino); }
 
+/* Returns where the object is until its draft has been published. The caller frees the result. */
+static char *path_in_draft(const struct entry *e)
+{
+    if (!e->draft_end) return str_printf("%s", e->path);
+    struct slice above = slice_of(e->path, e->draft_end);
+    const struct slice name = kv_path_last(&above);
+    return str_printf("%.*s%s%s", (int)(name.p - (const uint8_t *)e->path), e->path,
+                      backup__draft_name(name, geteuid()).text, e->path + e->draft_end);
+}
+
+/* It records two places, because the draft may be published before the next name is linked. */
 static void remember_link(struct copy *c, const struct entry *e)
 {
     struct stat copy;
     if (e->st.st_nlink < 2 || strlen(e->path) >= PATH_MAX) return;
     if (fstatat(e->to_dir, e->to, &copy, AT_SYMLINK_NOFOLLOW) || copy.st_uid != geteuid()) return;
     struct buf place = {0};
+    char *hidden = path_in_draft(e);
+    mounted__put_place(&place, copy.st_ino, hidden);
+    free(hidden);
     mounted__put_place(&place, copy.st_ino, e->path);
     omap_put(c->links, link_key(e), buf_slice(&place));
     buf_free(&place);
@@ -207,6 +222,7 @@ static void note_copied(struct copy *c, const struct entry *e)
 }
 
 static int judge(struct copy *c, const struct entry *e, int err);
+static int fail_at(struct copy *c, const char *path, int err);
 
 static struct task *task_new(struct copy *c, const struct entry *e, struct mounted__task base)
 {
@@ -232,7 +248,10 @@ static void write_leaf(struct mounted__task *base)
 {
     struct task *t = container_of(base, struct task, base);
     const mode_t mode = t->entry.st.st_mode;
-    t->is_linked = t->first.n && mounted__link_from(buf_slice(&t->first), t->entry.to_dir, t->entry.to);
+    for (struct slice place = buf_slice(&t->first); place.n && !t->is_linked;) {
+        t->is_linked = mounted__link_from(place, t->entry.to_dir, t->entry.to);
+        place = slice_after(place, sizeof(uint64_t) + strlen((const char *)place.p + sizeof(uint64_t)) + 1);
+    }
     if (!t->is_linked) t->err = S_ISREG(mode) ? copy_file(t) : S_ISFIFO(mode) ? copy_fifo(t) : copy_special(t);
 }
 
@@ -242,6 +261,7 @@ static void finish_leaf(struct mounted__task *base)
     struct copy *c = t->copy;
     if (!t->first.n) omap_del(c->copying, link_key(&t->entry));
     c->job->progress.entries += t->is_linked;
+    c->job->changed |= !t->err && !t->entry.draft_end;
     if (!t->err && !t->is_linked) {
         count(c, &t->entry.st, t->same_group);
         remember_link(c, &t->entry);
@@ -285,7 +305,7 @@ static int keep(struct copy *c, const struct entry *e, const struct stat *found)
     bool takes_links = equal && found->st_ino != fs_untagged(e->st.st_ino) && e->st.st_nlink > 1;
     if (takes_links && (S_ISREG(e->st.st_mode) ? has_contents(e) : c->resuming)) remember_link(c, e);
     if (equal && c->resuming) note_copied(c, e);
-    c->job->kept += !equal;
+    c->job->copy.kept += !equal;
     return 0;
 }
 
@@ -305,16 +325,36 @@ static int visit_child(struct copy *c, const struct entry *parent, struct entry 
 
 static int visit_children(struct copy *c, const struct entry *e, struct listing *from, int to, bool is_new)
 {
-    struct entry child = {.from_dir = from->fd, .to_dir = to, .is_absent = is_new && !(e->route && e->route[0])};
+    struct entry child = {.from_dir = from->fd,
+                          .to_dir = to,
+                          .draft_end = e->draft_end,
+                          .is_absent = is_new && !(e->route && e->route[0])};
     if (e->route && e->route[0]) {
         child.route = strchrnul(e->route + 1, '/');
         return visit_child(c, e, child, slice_of(e->route + 1, (size_t)(child.route - e->route - 1)));
     }
     while (listing_next(from)) {
-        int err = visit_child(c, e, child, slice_str(from->name));
+        int err = backup__is_draft(slice_str(from->name)) ? 0 : visit_child(c, e, child, slice_str(from->name));
         if (err) return err;
     }
     return from->stream ? from->err : 0;
+}
+
+static bool is_draft(const struct entry *e) { return e->draft_end == strlen(e->path); }
+
+/* After a shortage, the draft would keep the space that the next attempt needs. */
+static void finish_draft(struct task *t)
+{
+    struct backup_job *job = t->copy->job;
+    const struct entry *e = &t->entry;
+    if (!t->err && !job->err) t->err = mounted__draft_publish(e->to_dir, e->to, t->to);
+    if (t->err == -EEXIST) fail_at(t->copy, e->path, t->err);
+    const int err = job->err ? job->err : t->err;
+    job->changed |= !err;
+    if (!err || ((err == -EDQUOT || err == -ENOSPC) && mounted__draft_discard(e->to_dir, e->to) == 0)) return;
+    char *path = path_in_draft(e);
+    backup__warn(job, DRAFT_ADVICE, path);
+    free(path);
 }
 
 /* After a failure of the job, some of the entries may be missing. */
@@ -324,12 +364,9 @@ static void finish_directory(struct mounted__task *base)
     struct copy *c = t->copy;
     const bool is_top = t->to == c->top, failed = t->err || c->job->err;
     if (!failed && is_top && fgetxattr(t->to, FS_USER_MARK, NULL, 0) >= 0) fremovexattr(t->to, FS_USER_MARK);
-    /* The real owner of a stand-in can complete it. */
-    if (failed ? t->stands_in && t->entry.st.st_mode & S_IWUSR : t->unfinished) {
-        const int err = copy_attributes(t, t->from.fd, t->to);
-        if (!err) count(c, &t->entry.st, t->same_group);
-        if (!failed) t->err = err;
-    }
+    if (!failed && t->unfinished) t->err = copy_attributes(t, t->from.fd, t->to);
+    if (!failed && t->unfinished && !t->err) count(c, &t->entry.st, t->same_group);
+    if (is_draft(&t->entry)) finish_draft(t);
     if (is_top) c->top = -1;
     close(t->to);
     listing_close(&t->from);
@@ -341,32 +378,36 @@ static void fill_directory(struct copy *c, const struct entry *e, struct listing
 {
     struct stat st;
     struct task *t = task_new(c, e, (struct mounted__task){.finish = finish_directory});
-    bool is_top = e->route && !e->route[0];
+    bool is_top = exists && e->route && !e->route[0];
     bool is_own = fstat(to, &st) == 0 && st.st_uid == geteuid(); /* Another user may have replaced the new one. */
     t->from = from;
     t->to = to;
-    t->unfinished = is_own && (!exists || (is_bare(&st) && !is_bare(&e->st)));
+    t->unfinished = is_own && (!exists || (is_left_in_place(&st) && !is_left_in_place(&e->st)));
     const struct backup__guard past = mounted__guard_of(from.fd);
     backup__merge_enter(&c->merge, past, t->unfinished ? past : mounted__guard_of(to));
     if (is_top) c->top = to;
     if (is_top) c->resuming = fgetxattr(to, FS_USER_MARK, NULL, 0) >= 0;
     if (t->unfinished) mark(c);
-    t->stands_in = t->unfinished && c->survivors && e->st.st_uid != geteuid();
-    if (t->stands_in) fsetxattr(to, STAND_IN_XATTR, "", 0, 0);
+    if (t->unfinished && c->survivors && e->st.st_uid != geteuid()) fsetxattr(to, STAND_IN_XATTR, "", 0, 0);
     t->err = visit_children(c, e, &t->from, to, is_own && !exists);
     backup__merge_leave(&c->merge);
     mounted__tasks_add(c->tasks, &t->base);
 }
 
 /* An omitted volume cannot be listed, and a directory on the way to the target need not be. */
-static int copy_directory(struct copy *c, const struct entry *e, bool exists)
+static int copy_directory(struct copy *c, struct entry *e, bool exists)
 {
     struct listing from = listing_open(e->from_dir, e->from, O_NOFOLLOW);
     int err = from.err;
     if (err == -ENODATA || (err == -EACCES && e->route && e->route[0]))
         err = result_of(from.fd = openat(e->from_dir, e->from, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
-    if (!err && !exists) err = result_of(mkdirat(e->to_dir, e->to, BARE_MODE));
-    const int to = err ? -1 : openat(e->to_dir, e->to, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    const struct backup__draft_name draft = mounted__draft_name(e->to);
+    if (!exists && !e->draft_end) e->draft_end = strlen(e->path);
+    const char *name = is_draft(e) ? draft.text : e->to;
+    if (!err && is_draft(e)) err = mounted__draft_discard(e->to_dir, e->to);
+    if (exists && (c->resuming || e->route)) mounted__draft_discard(e->to_dir, e->to);
+    if (!err && !exists) err = result_of(mkdirat(e->to_dir, name, DRAFT_MODE));
+    const int to = err ? -1 : openat(e->to_dir, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     if (!err) err = result_of(to);
     if (err)
         listing_close(&from);
@@ -386,7 +427,7 @@ static void warn_if_omitted(struct copy *c, const struct entry *e, bool is_empty
                  is_empty ? "is empty" : "stays as it is");
 }
 
-static int complete_entry(struct copy *c, const struct entry *e, const struct stat *found)
+static int complete_entry(struct copy *c, struct entry *e, const struct stat *found)
 {
     if (!S_ISDIR(e->st.st_mode) || !S_ISDIR(found->st_mode)) return keep(c, e, found);
     warn_if_omitted(c, e, !found->st_size);
@@ -425,7 +466,7 @@ static int judge(struct copy *c, const struct entry *e, int err)
     if (err == -EEXIST && !e->route) return 0; /* Below the target, a program has just created it. */
     if (err != -EACCES && err != -EPERM && !is_lost) return fail_at(c, e->path, err);
     backup__warn(c->job, "cannot restore " PATH_FORMAT ": %s", e->path, strerror(-err));
-    c->job->denied += !is_lost;
+    c->job->copy.denied += !is_lost;
     c->job->damaged += is_lost;
     return 0;
 }
@@ -439,7 +480,7 @@ static size_t route_length(char *target, size_t most)
     struct stat st;
     for (char *slash = target + strlen(target) - most; *slash && (slash = strchr(slash + 1, '/'));) {
         *slash = '\0';
-        bool needs_copy = lstat(target, &st) ? errno == ENOENT : is_bare(&st);
+        bool needs_copy = lstat(target, &st) ? errno == ENOENT : is_left_in_place(&st);
         *slash = '/';
         if (needs_copy) return strlen(slash);
     }
@@ -453,24 +494,6 @@ static void make_parents(char *target)
         *slash = '\0';
         mkdir(target, ACCESSPERMS);
     }
-}
-
-/* Returns the length of the longest part of a path that exists. */
-static size_t existing_length(const char *target)
-{
-    struct stat st;
-    char *path = str_printf("%s", target);
-    for (char *slash; lstat(path, &st) && errno == ENOENT && (slash = strrchr(path, '/'));) *slash = '\0';
-    size_t length = strlen(path);
-    free(path);
-    return length;
-}
-
-static void remove_empty_directories(const char *target, size_t existed)
-{
-    char *path = str_printf("%s", target);
-    for (char *slash; strlen(path) > existed && (slash = strrchr(path, '/')); *slash = '\0') rmdir(path);
-    free(path);
 }
 
 /* Enters the directories above a path by themselves, except its parent, which it returns. */
@@ -520,7 +543,6 @@ int mounted_undelete(struct backup_job *job, const struct mounted_versions *all,
     bool in_place = strcmp(target, all->current) == 0;
     size_t route = in_place ? route_length(to, min_u64(strlen(to), version->unchanged)) : 0;
     if (in_place) c.survivors = mounted__links_new(all, version);
-    size_t existed = existing_length(target);
     mode_t mask = umask(0);
     umask(mask & ~(mode_t)S_IRWXU); /* The user must be able to fill what this copy creates. */
     if (!in_place) make_parents(to);
@@ -529,8 +551,6 @@ int mounted_undelete(struct backup_job *job, const struct mounted_versions *all,
     visit_first(&c, from, to, target + strlen(to), in_place);
     umask(mask);
     backup__merge_finish(&c.merge);
-    if (job->err && !job->progress.entries) remove_empty_directories(target, existed);
-    job->changed = job->progress.entries > 0 || existing_length(target) > existed;
     mounted__links_free(c.survivors);
     omap_free(c.links);
     omap_free(c.copying);

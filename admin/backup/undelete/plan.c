@@ -5,7 +5,6 @@
 
 #include "admin/backup/changes.h"
 #include "admin/backup/contents.h"
-#include "admin/backup/quotas.h"
 #include "fs/accounts/account.h"
 #include "kv/proto/kept.h"
 
@@ -28,7 +27,6 @@ struct planner {
     struct buf steps;
     struct buf stack;    /* struct ancestor */
     struct buf path;     /* of the last of them */
-    bool skipping;       /* that directory */
     struct omap *kept;   /* the current inodes in plan->links */
     struct omap *marked; /* the current inodes of which a mount keeps pages */
     struct buf obstacle; /* the path of the first one */
@@ -190,7 +188,6 @@ static void skip_volume(struct planner *p, const struct backup__member *present,
 {
     check(present);
     add_step(p, ACTION_SKIP, &present->path, present, (struct buf){0});
-    p->skipping = true;
     if (present->path.n == 0)
         note_obstacle(p, buf_slice(&present->path),
                       unscheduled
@@ -198,33 +195,30 @@ static void skip_volume(struct planner *p, const struct backup__member *present,
                           : "is a volume that snapshots leave out; restore it from a backup");
 }
 
-/* The snapshot may know the volume by another path, and have another directory at this one. */
-static bool is_omitted(const struct planner *p, const struct backup__member *present)
+static void visit(void *ctx, struct backup__pair *pair)
 {
-    return backup__member_is_volume(present) && backup__quotas_unscheduled(p->job, present->attr.ino, p->tags[0]);
-}
-
-static void visit(void *ctx, struct backup__member *wanted, struct backup__member *present)
-{
+    const struct backup__member *wanted = pair->older, *present = pair->newer;
     struct planner *p = ctx;
     check(wanted || present);
     const struct backup__member *shown = wanted ? wanted : present;
     while (p->stack.n && !kv_path_contains(buf_slice(&p->path), buf_slice(&shown->path))) {
         p->stack.n -= sizeof(struct ancestor);
         p->path.n = p->stack.n ? parent_of(p)->path_length : 0;
-        p->skipping = false;
     }
-    if (p->skipping) return;
     if (present && S_ISREG(present->attr.mode)) put_u64(&p->plan->files, present->attr.ino);
     if (wanted && present && S_ISDIR(wanted->attr.mode) && S_ISDIR(present->attr.mode) &&
-        (backup__member_is_excluded(wanted) || backup__member_is_excluded(present) || is_omitted(p, present))) {
-        skip_volume(p, present, backup__member_is_unscheduled(wanted) || is_omitted(p, present));
-    } else if (shown->role == PICK_CHANGE && plan_path(p, wanted, present)) {
+        (backup__member_is_excluded(wanted) || backup__member_is_excluded(present) || pair->skips_newer)) {
+        skip_volume(p, present, backup__member_is_unscheduled(wanted) || pair->skips_newer);
+        pair->skips_older = pair->skips_newer = true;
+        return;
+    }
+    pair->skips_older = pair->skips_newer = false;
+    if (shown->role == PICK_CHANGE && plan_path(p, wanted, present)) {
         enum backup_difference kind = !present ? BACKUP_ADDED : wanted ? BACKUP_CHANGED : BACKUP_REMOVED;
         p->plan->changes++;
         if (p->report) p->report(p->ctx, kind, buf_slice(&shown->path), &shown->attr);
     }
-    if (!p->skipping && wanted && backup__member_is_volume(wanted) && !(present && backup__member_is_volume(present)))
+    if (wanted && backup__member_is_volume(wanted) && !(present && backup__member_is_volume(present)))
         put_slice32(&p->plan->revived, buf_slice(&wanted->path));
     if (!present || !S_ISDIR(present->attr.mode)) return;
     const struct ancestor dir = {present->attr.ino, present->attr.flags, present->path.n};

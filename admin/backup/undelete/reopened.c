@@ -144,7 +144,7 @@ static unsigned imagine(const struct object *object, uint64_t id, struct slice k
 
 static bool is_stranger(const struct search *s, uint64_t id)
 {
-    return id != fs_user(0) && id != fs_user(s->job->caller);
+    return id != fs_user(0) && id != fs_user(s->job->copy.caller);
 }
 
 /* ---- queries ---- */
@@ -324,8 +324,8 @@ int backup__check_reopened(struct backup_job *job, const char *from, const char 
     struct search *s = xcalloc(1, sizeof *s);
     s->job = job;
     s->tag = fs_snapshot_tag(job->snapshot->id);
-    if (kv_client_level(job->kv) >= LEVEL_0_13 && !backup__path_argument(job, from, &s->from) &&
-        !backup__path_argument(job, to, &target) && !slice_eq(buf_slice(&s->from), buf_slice(&target)))
+    if (!backup__path_argument(job, from, &s->from) && !backup__path_argument(job, to, &target) &&
+        !slice_eq(buf_slice(&s->from), buf_slice(&target)))
         walk(s, buf_slice(&target));
     drain(s, &s->lookups, finish_lookup);
     drain(s, &s->questions, finish_question);

@@ -227,11 +227,24 @@ int backup_replace_check(struct backup_job *job, const char *path, backup_diff_f
     return job->err;
 }
 
+static void list_present_files(struct backup_job *job, struct buf *key, struct buf *files)
+{
+    struct backup__tree tree;
+    struct backup__scan scan;
+    const int err = backup__tree_open(job, NULL, &tree);
+    if (err) return (void)backup__read_failed(job, err, key);
+    backup__scan_open(&scan, job, tree, key);
+    while (backup__scan_next(&scan))
+        if (S_ISREG(scan.member.attr.mode)) put_u64(files, scan.member.attr.ino);
+    backup__scan_close(&scan);
+}
+
 int backup_replace_files(struct backup_job *job, const char *path, struct buf *files)
 {
     struct backup__plan plan = {0};
     struct buf key = {0};
-    if (backup__path_argument(job, path, &key) == 0) backup__plan_make(&plan, job, NULL, &key, true, NULL, NULL);
+    if (backup__path_argument(job, path, &key) == 0 && !job->snapshot) list_present_files(job, &key, files);
+    if (!job->err && job->snapshot) backup__plan_make(&plan, job, NULL, &key, true, NULL, NULL);
     put_bytes(files, buf_slice(&plan.files));
     backup__plan_free(&plan);
     buf_free(&key);

@@ -28,11 +28,11 @@ static bool lacks_protection(struct backup_job *job, const struct backup__member
 }
 
 static void complete(struct backup__copier *c, const struct backup__member *member, const struct fs_attr *found,
-                     bool bare)
+                     bool is_unfinished)
 {
     struct backup__inode *inode = backup__inode_existing(&c->pipeline, found->ino, buf_slice(&c->shown));
-    if (bare) backup__inode_reset(inode, found->mode);
-    if (bare)
+    if (is_unfinished) backup__inode_reset(inode, found->mode);
+    if (is_unfinished)
         backup__inode_restore(inode, member, false);
     else
         backup__inode_set_flags(inode, member->attr.flags);
@@ -43,12 +43,12 @@ static void complete(struct backup__copier *c, const struct backup__member *memb
 static void keep(struct backup__copier *c, const struct backup__member *member, const struct fs_attr *found)
 {
     const struct fs_attr *wanted = &member->attr;
-    bool bare = !S_ISDIR(found->mode) && backup__copier_is_bare(c, wanted, found);
-    bool unfinished = bare || lacks_protection(c->job, member, found);
-    if (unfinished) complete(c, member, found, bare);
+    const bool in_clone = c->clones && !S_ISDIR(found->mode) && !S_ISREG(found->mode);
+    bool unfinished = in_clone || lacks_protection(c->job, member, found);
+    if (unfinished) complete(c, member, found, in_clone);
     if (backup__member_is_unscheduled(member) && S_ISDIR(found->mode)) backup__copier_warn_of_omitted(c, member, found);
     if (S_ISDIR(wanted->mode) && S_ISDIR(found->mode)) return backup__copier_enter(c, member, found);
-    bool is_ours = bare || is_copy(wanted, found);
+    bool is_ours = in_clone || is_copy(wanted, found);
     bool takes_links = is_ours && wanted->nlink > 1 && !(found->flags & FS_FLAGS_PROTECTING);
     if (takes_links && (S_ISREG(wanted->mode) ? backup__survives_as(c->job, member, found) : c->resuming))
         omap_put(c->copies, slice_of(&wanted->ino, sizeof wanted->ino), slice_of(&found->ino, sizeof found->ino));
@@ -59,7 +59,7 @@ static void keep(struct backup__copier *c, const struct backup__member *member, 
         backup_fail(
             c->job, -EEXIST, PATH_FORMAT " exists, and undelete never overwrites; %sname another path with --to",
             backup__text(&c->shown), slice_eq(buf_slice(&c->from), buf_slice(&c->to)) ? "use --replace, or " : "");
-    c->job->kept += !unfinished && !is_ours && !is_unchanged;
+    c->job->copy.kept += !unfinished && !is_ours && !is_unchanged;
     backup__copier_skip(c, member);
 }
 
@@ -67,6 +67,9 @@ static void restore_object(struct backup__copier *c, struct backup__member *memb
 {
     struct fs_attr found;
     int err = backup__copier_look_up(c, name, &found);
+    /* Somebody may have created the object since an earlier run began its draft. */
+    if (!err && name.n && found.ino != member->attr.ino && !c->clones && (c->resuming || !member->path.n))
+        backup__drafts_discard_earlier(c, backup__inode_number(backup__copier_current(c)->inode), name);
     if (err == -ENOENT)
         backup__copier_copy(c, member, NULL);
     else if (!err)
@@ -100,7 +103,7 @@ static bool may_need_work(void *ctx, struct fs_path_change *change)
     const struct fs_attr *wanted = &change->before, *found = &change->after;
     if (wanted->ino != found->ino) return wanted->ino != 0;
     if (S_ISDIR(wanted->mode)) return found->has_xattr || change->below;
-    job->kept += wanted->nlink == 1 && wanted->version != found->version;
+    job->copy.kept += wanted->nlink == 1 && wanted->version != found->version;
     return wanted->nlink > 1;
 }
 

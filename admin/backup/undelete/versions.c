@@ -105,7 +105,7 @@ int backup_list_volume_snapshots(struct backup_job *job, struct slice key, struc
     if (backup__predates(job, LEVEL_0_13)) return job->err;
     backup__start(job, &request, &(struct kv_op){.code = KV_VSNAP_LIST, .name = key});
     int err = backup__finish(job, &request);
-    if (err && err != -EOPNOTSUPP) backup_fail(job, err, "cannot list the snapshots of a volume: %s", err_text(err));
+    if (err) backup_fail(job, err, "cannot list the snapshots of a volume: %s", err_text(err));
     if (!err) put_bytes(reply, request.reply.data);
     buf_free(&request.data);
     return job->err;

@@ -134,19 +134,22 @@ bool preview_may_lower_parities(const struct kv_parity *parity, uint32_t voters,
 
 char *preview_shortfall(const struct cluster_facts *f, const struct forecast_change *change)
 {
-    const struct forecast after = preview_forecast(f, change);
+    struct forecast after = preview_forecast(f, change);
+    struct forecast_change narrowed = *change;
     struct kv_copies_status status;
     copies_of_cluster(f, &status);
+    if (preview_may_lower_parities(&status.settings.parity, after.voters, after.copies)) {
+        status.settings.parity.volume_parities = kv_volume_parities(after.voters, after.copies);
+        narrowed.settings = &status.settings;
+        after = preview_forecast(f, change = &narrowed);
+    }
     const struct kv_member_copies *leaver = kv_copies_member(&status, change->leave);
     if (!leaver || leaver->reachable || !after.excess_bytes || after.too_small_is_unknown) return NULL;
     struct words form = counted(after.copies, "copy", "copies");
     if (after.coded_bytes) snprintf(form.text, sizeof form.text, "%u+%u columns", after.columns, after.parities);
-    const bool may_narrow = preview_may_lower_parities(&status.settings.parity, after.voters, after.copies);
-    return str_printf("without %s, the file data does not fit in %s, so some of it lacks redundancy until you %sadd a "
+    return str_printf("without %s, the file data does not fit in %s, so some of it lacks redundancy until you add a "
                       "machine, %s, or delete files",
-                      member_label(f, change->leave).text, form.text,
-                      may_narrow ? "choose fewer parity columns with `quorumfs parity on --volumes`, " : "",
-                      preview_space_advice(f, change, 0).text);
+                      member_label(f, change->leave).text, form.text, preview_space_advice(f, change, 0).text);
 }
 
 /* ---- more copies ---- */

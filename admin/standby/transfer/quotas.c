@@ -93,30 +93,22 @@ static int fetch_schedules(struct standby_site *site, struct omap *schedules)
     return err;
 }
 
-/* Imports the source's schedule, or its lack of one, for each of these volumes where the standby has another. */
-static int import_schedules(struct standby_link *link, const struct omap *of_source, const struct omap *of_standby,
-                            const struct omap *volumes)
+/* The standby decides what it takes of each schedule (kv/store/snapshots/volume_snapshots.h). */
+static int import_schedules(struct standby_link *link, const struct omap *of_source, const struct omap *of_standby)
 {
     struct omap_iter it;
-    struct buf none = {0};
     int err = 0;
-    kv_schedule_encode(&(struct kv_schedule){0}, &none);
-    for (omap_seek(&it, volumes, slice_of("", 1)); it.valid && !err; omap_next(&it)) {
-        struct kv_op op = {.code = KV_VSNAP_IMPORT, .ino = load_u64(omap_iter_key(&it).p)};
+    for (omap_seek(&it, of_source, slice_of("", 1)); it.valid && !err; omap_next(&it)) {
+        const struct kv_op op = {
+            .code = KV_VSNAP_IMPORT, .ino = load_u64(omap_iter_key(&it).p), .data = omap_iter_value(&it)};
         struct slice present;
-        if (!omap_get(of_source, omap_iter_key(&it), &op.data))
-            op.data = buf_slice(&none);
-        else if (volumes == of_standby ||
-                 (omap_get(of_standby, omap_iter_key(&it), &present) && slice_eq(present, op.data)))
-            continue;
+        if (omap_get(of_standby, omap_iter_key(&it), &present) && slice_eq(present, op.data)) continue;
         err = standby_ask(link->standby, &op, NULL, NULL);
         if (err == -ENODEV || err == -EPERM) err = 0;
     }
-    buf_free(&none);
     return standby__site_failed(link, link->standby, err);
 }
 
-/* The schedules of volumes run only after a promotion. */
 static int copy_schedules(struct standby_link *link)
 {
     struct omap *of_source = omap_new(), *of_standby = omap_new();
@@ -124,8 +116,7 @@ static int copy_schedules(struct standby_link *link)
     int err = fetch_schedules(site, of_source);
     if (!err) err = fetch_schedules(site = link->standby, of_standby);
     err = standby__site_failed(link, site, err);
-    if (!err) err = import_schedules(link, of_source, of_standby, of_standby);
-    if (!err) err = import_schedules(link, of_source, of_standby, of_source);
+    if (!err) err = import_schedules(link, of_source, of_standby);
     omap_free(of_source);
     omap_free(of_standby);
     return err;

@@ -5,6 +5,7 @@
 
 #include "fs/accounts/account.h"
 #include "kv/lock/table.h"
+#include "kv/proto/volume_changes.h"
 #include "kv/server/standbys/standby.h"
 #include "kv/status.h"
 #include "kv/store/identities/alias.h"
@@ -129,7 +130,11 @@ static bool audit_op(const struct kv__conn *c, const struct kv_op *op)
         snprintf(action, sizeof action, "parity %s", op->flags ? "on" : "off");
         break;
     case KV_PARITY_SCOPE:
-        snprintf(action, sizeof action, "parity %s", !op->flags ? "off" : op->len ? "on --volumes" : "on --all");
+        snprintf(action, sizeof action, "parity %s",
+                 !op->flags                          ? "off"
+                 : op->flags == KV_PARITY_BY_DEFAULT ? "by default"
+                 : op->len                           ? "on --volumes"
+                                                     : "on --all");
         break;
     case KV_COPIES_SET:
         snprintf(action, sizeof action, "copies");

@@ -171,6 +171,11 @@ void kv_offline_snapshots(const struct kv_offline *state, struct slice key, stru
         buf_append(out, &s, sizeof s);
 }
 
+bool kv_offline_has_rival(const struct kv_offline *state, const struct fs_snapshot *own)
+{
+    return kv__volume_snapshot_has_rival(&state->store->fs, own);
+}
+
 bool kv_offline_has_snapshots(const struct kv_offline *state) { return state->store->fs.last.id; }
 
 bool kv_offline_is_standby(const struct kv_offline *state, uint32_t *latest)

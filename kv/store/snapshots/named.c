@@ -258,7 +258,8 @@ static void run_schedule(struct kv__store *st, uint64_t now_s, uint64_t index)
         snapshot.name = kv__snapshot_name(kv_snapshot_kind_name(kind), row.slot[kind], name);
         if (fs_snapshot_named(&st->fs, snapshot.name, &other)) continue;
         keep_newest(st, kind, row.schedule.keep[kind] - 1);
-        if (fs_snapshot_create(&st->fs, &snapshot) == 0) fs_snapshot_omit_unscheduled(&st->fs);
+        if (fs_snapshot_create(&st->fs, &snapshot) == 0 && !kv__keeps_own_history(st))
+            fs_snapshot_omit_unscheduled(&st->fs);
     }
     if (st->fs.newest.id > before && !fs_snapshot_is_whole(st->map, st->fs.newest.id)) {
         kv__named_offer_whole(st, index);

@@ -7,11 +7,13 @@
 #include "kv/store/snapshots/holds.h"
 #include "kv/store/snapshots/schedule.h"
 #include "kv/store/snapshots/volume_schedule.h"
+#include "kv/store/standbys/site.h"
 
 enum {
     WITH_HELD_MAX = 2 * KV_SNAPSHOTS_PER_VOLUME, /* A volume's schedule pauses if holds keep this many. */
     PAUSE_S = 10,                                /* until a paused schedule is tried again */
     RUN_WORK = 2048,                             /* Each snapshot of a volume counts once toward this, */
+    COPY_WORK = 16 * RUN_WORK,                   /* or toward this when a standby publishes a copy, */
     VOLUME_WORK = 16                             /* and each volume this many times. */
 };
 
@@ -23,14 +25,16 @@ struct census {
     uint32_t of_kind[KV_SNAPSHOT_KINDS], total;
 };
 
-static struct census census_of(const struct fs *fs, uint64_t volume)
+static struct census census_after(const struct fs *fs, uint64_t volume, uint32_t after)
 {
     struct census census = {0};
     check(volume);
-    for (struct fs_snapshot s = {0}; fs_volume_snapshot_next(fs, volume, s.id, &s); census.total++)
+    for (struct fs_snapshot s = {.id = after}; fs_volume_snapshot_next(fs, volume, s.id, &s); census.total++)
         census.of_kind[s.kind < KV_SNAPSHOT_KINDS ? s.kind : KV_SNAPSHOT_MANUAL]++;
     return census;
 }
+
+static struct census census_of(const struct fs *fs, uint64_t volume) { return census_after(fs, volume, 0); }
 
 static uint32_t claim_of(const struct census *census, const struct kv_schedule *schedule)
 {
@@ -98,11 +102,23 @@ static int delete_named(struct kv__store *st, const struct kv_op *op)
 
 /* ---- schedules ---- */
 
-/* The snapshots of a kind that is no longer scheduled stay. Returns how many the volume had. */
+bool kv__keeps_own_history(const struct kv__store *st)
+{
+    return st->site == KV_SITE_STANDBY && st->level >= LEVEL_0_14;
+}
+
+static bool runs_schedules(const struct kv__store *st)
+{
+    return st->site == KV_SITE_PRIMARY || kv__keeps_own_history(st);
+}
+
+/* The snapshots of a kind that is no longer scheduled stay, and so do those that a promotion has kept. Returns how many
+ * others the volume had. */
 static uint32_t delete_surplus(struct kv__store *st, uint64_t volume, const struct kv_schedule *schedule)
 {
-    struct census census = census_of(&st->fs, volume);
-    for (struct fs_snapshot s = {0}; fs_volume_snapshot_next(&st->fs, volume, s.id, &s);) {
+    const uint32_t kept_through = st->level >= LEVEL_0_14 ? kv__site_past(st).kept_through : 0;
+    struct census census = census_after(&st->fs, volume, kept_through);
+    for (struct fs_snapshot s = {.id = kept_through}; fs_volume_snapshot_next(&st->fs, volume, s.id, &s);) {
         if (s.kind >= KV_SNAPSHOT_KINDS || !schedule->keep[s.kind]) continue;
         if (census.of_kind[s.kind]-- > schedule->keep[s.kind] && !kv__is_held(st->map, s.id))
             kv__snapshot_discard(&st->fs, s.id);
@@ -113,7 +129,7 @@ static uint32_t delete_surplus(struct kv__store *st, uint64_t volume, const stru
 void kv__volume_snapshots_trim(struct kv__store *st, uint64_t volume)
 {
     const struct kv_schedule schedule = kv__volume_schedule_load(st->map, volume).schedule;
-    if (kv_schedule_total(&schedule) && st->site == KV_SITE_PRIMARY) delete_surplus(st, volume, &schedule);
+    if (kv_schedule_total(&schedule) && runs_schedules(st)) delete_surplus(st, volume, &schedule);
 }
 
 /* Switching a schedule off always succeeds. So does an import, although a former source may have further snapshots. */
@@ -143,6 +159,20 @@ bool kv__volume_is_vanishing(const struct fs *fs, uint64_t volume)
            fs_volume_of(fs, volume) != volume;
 }
 
+/* Returns a schedule that keeps all that the standby's or the source's would, or the standby's if that is too much. */
+static struct kv_schedule lengthened(const struct kv__store *st, uint64_t volume, struct kv_schedule of_source)
+{
+    const struct kv_schedule own = kv__volume_schedule_load(st->map, volume).schedule;
+    const struct census census = census_of(&st->fs, volume);
+    struct kv_schedule both = {.every_s = (uint32_t)max_u64(own.every_s, of_source.every_s)};
+    for (unsigned kind = KV_SNAPSHOT_MANUAL + 1; kind < KV_SNAPSHOT_KINDS; kind++) {
+        const uint32_t present = own.keep[kind] || !of_source.keep[kind] ? own.keep[kind] : census.of_kind[kind];
+        both.keep[kind] = (uint32_t)max_u64(present, of_source.keep[kind]);
+        check(both.keep[kind] >= own.keep[kind]);
+    }
+    return kv_schedule_total(&both) <= KV_SNAPSHOTS_PER_VOLUME ? both : own;
+}
+
 static int set_schedule(struct kv__store *st, const struct kv_op *op)
 {
     struct kv_schedule schedule = {0};
@@ -150,9 +180,10 @@ static int set_schedule(struct kv__store *st, const struct kv_op *op)
     if (!kv_schedule_decode(&in, &schedule) || !reader_done(&in)) return -EINVAL;
     if (op->code == KV_VSNAP_IMPORT && st->site != KV_SITE_STANDBY) return QE_MISMATCH;
     if (op->code == KV_VSNAP_IMPORT && kv__volume_is_vanishing(&st->fs, op->ino)) return -ENODEV;
-    if (op->code == KV_VSNAP_SCHEDULE && st->site != KV_SITE_PRIMARY) return QE_STANDBY;
+    if (op->code == KV_VSNAP_SCHEDULE && !runs_schedules(st)) return QE_STANDBY;
     if (kv_schedule_total(&schedule) > KV_SNAPSHOTS_PER_VOLUME) return -EMLINK;
     int err = kv_schedule_total(&schedule) || !op->ino ? check_volume(&st->fs, op->ino) : 0;
+    if (!err && op->code == KV_VSNAP_IMPORT && kv__keeps_own_history(st)) schedule = lengthened(st, op->ino, schedule);
     return err ? err : replace_schedule(st, op->ino, &schedule);
 }
 
@@ -192,10 +223,10 @@ static uint32_t run_volume(struct kv__store *st, uint64_t volume, uint64_t now_s
 }
 
 /* A volume can vanish without a VOLUME_DELETE while the cluster is a standby. */
-static void run_schedules(struct kv__store *st, uint64_t now_s, uint64_t index)
+static void run_schedules(struct kv__store *st, uint64_t now_s, uint64_t index, uint32_t most_work)
 {
     uint64_t volume;
-    for (uint32_t work = 0; work < RUN_WORK && (volume = kv__volume_schedule_due(st->map, now_s));) {
+    for (uint32_t work = 0; work < most_work && (volume = kv__volume_schedule_due(st->map, now_s));) {
         if (check_volume(&st->fs, volume) == 0) {
             work += run_volume(st, volume, now_s, index);
         } else {
@@ -203,6 +234,11 @@ static void run_schedules(struct kv__store *st, uint64_t now_s, uint64_t index)
             kv__volume_snapshots_forget(st, volume);
         }
     }
+}
+
+void kv__volume_snapshots_publish(struct kv__store *st, uint64_t index)
+{
+    if (kv__keeps_own_history(st) && st->wall > 0) run_schedules(st, (uint64_t)st->wall / NS_PER_S, index, COPY_WORK);
 }
 
 int kv__volume_snapshots_exec(struct kv__store *st, const struct kv_op *op, uint64_t index, struct kv_reply *reply)
@@ -217,7 +253,7 @@ int kv__volume_snapshots_exec(struct kv__store *st, const struct kv_op *op, uint
     case KV_VSNAP_IMPORT:
         return set_schedule(st, op);
     default:
-        if (st->site == KV_SITE_PRIMARY) run_schedules(st, min_u64(op->off, KV__TIME_MAX_S), index);
+        if (st->site == KV_SITE_PRIMARY) run_schedules(st, min_u64(op->off, KV__TIME_MAX_S), index, RUN_WORK);
         return 0;
     }
 }

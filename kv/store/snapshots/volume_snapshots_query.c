@@ -2,6 +2,7 @@
 #include "kv/store/snapshots/volume_snapshots.h"
 
 #include "fs/snapshots/of_volume.h"
+#include "fs/snapshots/omitted.h"
 #include "kv/path.h"
 #include "kv/proto/volume_snapshots.h"
 #include "kv/store/query.h"
@@ -70,6 +71,14 @@ static int list_volumes(const struct fs *fs, uint64_t volume, struct buf *out)
     return 0;
 }
 
+bool kv__volume_snapshot_has_rival(const struct fs *fs, const struct fs_snapshot *own)
+{
+    struct fs_snapshot other;
+    check(own->volume);
+    return fs_snapshot_named(fs, own->name, &other) && !kv_snapshots_are_twins(own, &other) &&
+           !fs_snapshot_omits(fs->map, other.id, own->volume);
+}
+
 static int find(const struct fs *fs, const struct kv_op *op, struct fs_attr *out)
 {
     struct fs_snapshot snapshot;
@@ -77,6 +86,7 @@ static int find(const struct fs *fs, const struct kv_op *op, struct fs_attr *out
     struct slice rest = op->name;
     const uint64_t volume = enter_volume(fs, &rest);
     if (!volume || !fs_volume_snapshot_named(fs, volume, op->name2, &snapshot)) return -ENODEV;
+    if (kv__volume_snapshot_has_rival(fs, &snapshot)) return -ENOTUNIQ;
     fs_view_open(&view, fs, &snapshot, NULL);
     int err = fs_walk_from(&(struct fs){.map = view.map}, volume, rest, out);
     fs_view_close(&view);

@@ -1,9 +1,10 @@
 /* copies.c - see copies.h. */
 #include "kv/store/space/copies.h"
 
+#include "kv/proto/volume_changes.h"
 #include "kv/proto/zone.h"
 
-static const uint8_t settings_key[] = {ROW_COPIES};
+static const uint8_t settings_key[] = {ROW_COPIES}, choice_key[] = {ROW_COPIES, 'p'};
 
 struct kv_copies kv__copies_load(const struct omap *map)
 {
@@ -165,4 +166,44 @@ int kv__copies_exec(struct omap *map, const struct kv_op *op)
     if (op->code == KV_MEMBER_ZONE) return set_zone(map, op->ino, op->name);
     check(op->code == KV_MEMBER_DRAIN);
     return op->flags > 1 ? -EINVAL : mark(map, op->ino, MEMBER_DRAINING, op->flags ? MEMBER_DRAINING : 0);
+}
+
+/* ---- parity for volumes without a command ---- */
+
+struct kv__parity_choice kv__parity_choice(const struct omap *map)
+{
+    struct slice row;
+    const bool exists = omap_get(map, slice_of(choice_key, sizeof choice_key), &row) && row.n == 2;
+    return (struct kv__parity_choice){exists && row.p[0], exists ? row.p[1] : 0};
+}
+
+static int choose_parity(struct omap *map, const struct kv_op *op, struct kv__parity_choice choice)
+{
+    const uint8_t row[] = {choice.is_declined, choice.voters};
+    const int err = set_parity(map, op);
+    if (!err) omap_put(map, slice_of(choice_key, sizeof choice_key), slice_of(row, sizeof row));
+    return err;
+}
+
+int kv__parity_exec(struct omap *map, const struct kv_op *op, enum format_level level)
+{
+    struct kv_parity parity = kv__copies_load(map).parity;
+    struct kv__parity_choice choice = kv__parity_choice(map);
+    struct kv_op change = *op;
+    if (level < LEVEL_0_14 || (op->code == KV_COPIES_RECORD && op->len <= UINT32_MAX)) return kv__copies_exec(map, op);
+    if (op->code == KV_COPIES_RECORD) {
+        if (!parity.volume_parities) return -EINVAL;
+        if (choice.voters) parity.volume_parities = (uint8_t)(op->len >> 32);
+        choice.voters = (uint8_t)(op->len >> 40);
+        change = kv_op_parity_scope(parity);
+    } else if (op->code == KV_PARITY_SCOPE && op->flags == KV_PARITY_BY_DEFAULT) {
+        if (parity.on || choice.is_declined) return 0;
+        choice.voters = KV__PARITY_UNCHOSEN;
+        change = kv_op_parity_scope(
+            (struct kv_parity){.on = true, .after_s = KV_PARITY_AFTER_DEFAULT_S, .volume_parities = 1});
+    } else {
+        choice.is_declined = !op->flags;
+        if (op->code == KV_PARITY_SCOPE || !op->flags) choice.voters = 0;
+    }
+    return choose_parity(map, &change, choice);
 }

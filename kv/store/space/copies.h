@@ -2,6 +2,7 @@
  *
  *     COPIES                   u32 copies, u32 min, u32 out_after_s, u32 recorded, kv_parity_encode(), and from
  *                              LEVEL_0_13 u32 volume_parities; the last three are left out if only zeros would follow
+ *     COPIES 'p'               from LEVEL_0_14, struct kv__parity_choice as two bytes
  *     MEMBER_FLAGS  ordered id u8 flags, u32 seconds of silence, and from LEVEL_0_11 u64 capacity and u64 disk bytes;
  *                              from LEVEL_0_12, text16 zone; each is left out if only zeros would follow
  *
@@ -51,6 +52,21 @@ static inline struct kv_op kv__op_copies_record(uint32_t copies)
     return (struct kv_op){.code = KV_COPIES_RECORD, .len = copies};
 }
 
+struct kv__parity_choice {
+    bool is_declined; /* The owner has turned parity off. */
+    uint8_t voters;   /* for which volume_parities was chosen; 0: the present ones */
+};
+enum { KV__PARITY_UNCHOSEN = UINT8_MAX }; /* in place of the voters, after kv_op_parity_by_default() */
+struct kv__parity_choice kv__parity_choice(const struct omap *map);
+
+/* From LEVEL_0_14, the leader records the number of voters, and the P of parity volumes for them. */
+static inline struct kv_op kv__op_parity_record(uint8_t voters, uint8_t parities)
+{
+    return (struct kv_op){.code = KV_COPIES_RECORD, .len = ((uint64_t)voters << 8 | parities) << 32};
+}
+
+/* Executes PARITY_* or COPIES_RECORD by the rules of a level. */
+int kv__parity_exec(struct omap *map, const struct kv_op *op, enum format_level level);
 /* Executes COPIES_SET, COPIES_RECORD, PARITY_*, or one of the operations MEMBER_*. Returns 0 or -EINVAL. */
 int kv__copies_exec(struct omap *map, const struct kv_op *op);
 

@@ -4,6 +4,7 @@
 #include "kv/proto/compression.h"
 #include "kv/store/cluster/eras.h"
 #include "kv/store/snapshots/named.h"
+#include "kv/store/snapshots/volume_snapshots.h"
 #include "kv/store/standbys/standby.h"
 
 /* After a drill, the snapshots that the promotion has kept return to their schedule this much later. */
@@ -195,6 +196,7 @@ static int withhold_files(struct kv__store *st, struct kv_site_state *state, str
 static int take_copy(struct kv__store *st, struct kv_site_state *state, struct kv_snapshot_ref original, uint64_t index)
 {
     uint32_t before = st->fs.newest.id;
+    kv__volume_snapshots_publish(st, index);
     kv__named_run_schedule(st, index);
     int err = kv__transfer_take_base(st, state, KV_SNAPSHOT_COPY, kv_snapshot_kind_name(KV_SNAPSHOT_COPY), index);
     if (err) return err;

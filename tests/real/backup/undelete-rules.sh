@@ -40,12 +40,12 @@ an_interrupted_run_of_the_user() {
     snapshot whole
     ann rm ann/tree/sub/4
     snapshot fewer
-    ann rm -r ann/tree
+    ann rm -r ann/tree/sub
     limit_to_use 3
     expect 1 "quota exceeded" ann "$WORK/quorumfs" undelete --from "$who-whole" "$PWD/ann/tree"
     quota unset $ANN
     expect 0 "continuing.*$who-whole" undelete ann/tree
-    diff <(listing ann) <(listing "$M/.snapshots/$who-whole/${PWD#"$M/"}/ann")
+    diff <(listing ann/tree) <(listing "$M/.snapshots/$who-whole/${PWD#"$M/"}/ann/tree")
     expect 1 'No such attribute' getfattr -n user.quorumfs.unfinished ann/tree
 }
 
@@ -173,6 +173,7 @@ a_tree_that_is_swapped_during_the_run() {
     snapshot links
     mv open/tree open/deleted
     rm open/deleted/[az]*
+    ann mkdir -m 700 open/tree
     "$who" sh -c 'echo $$; exec "$@"' - "$WORK/quorumfs" undelete "$PWD/open/tree" >"$WORK/pid" &
     until [ -e open/tree/a1 ]; do kill -0 $!; done
     read -r pid <"$WORK/pid"

@@ -71,13 +71,27 @@ for home in bound sub; do
 done
 
 say "a run that a quota has stopped continues from the same snapshot"
-rm -r "$P"
+find "$P" -mindepth 1 -delete
 q volume set /ann --files 6 -C "$C"
 expect 1 "repeat the command" undelete ann --from a-second "$P"
 snapshot partial
 q volume set /ann --files 0 -C "$C"
 expect 0 "continuing.*a-second" undelete ann "$P"
-describe "$P" | diff wanted -
+describe "$P" | grep -v '^\. d' | diff <(grep -v '^\. d' wanted) -
+
+say "a run that is killed at any step shows the whole tree or nothing, and its repetition leaves no draft"
+for call in mkdirat linkat fchmod renameat2; do
+    for ((step = 1, killed = 1; killed; step++)); do
+        rm -r "$P"
+        killed=0
+        strace -f -o /dev/null -e "inject=$call:signal=KILL:when=$step" setpriv --reuid 2001 --regid 2001 --groups 3000 \
+            "$WORK/quorumfs" undelete --from a-second "$P" &>/dev/null || killed=1
+        ((killed || step > 1)) || die "no run was killed at $call"
+        [ -e "$P" ] || undelete ann --from a-second "$P" >/dev/null
+        describe "$P" | diff wanted -
+        refute grep unfinished <(ls -A "$M/ann")
+    done
+done
 rm -r "$P"
 expect 0 "from the snapshot 'b-third'" undelete ann "$P"
 

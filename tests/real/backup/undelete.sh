@@ -37,11 +37,11 @@ for limit in "--files 2" "--files 30" "--files 0 --size 300K"; do
     # shellcheck disable=SC2086
     q volume set /v $limit
     expect 1 "quota exceeded" q undelete "$M/v/t"
-    [ ! -e "$M/v/t" ] || only_whole "$S/whole/v/t" "$M/v/t"
+    [ -z "$(ls -A "$M/v")" ] || die "the failure has left $(ls -A "$M/v")"
     snap "partial${limit##* }"
 done
 q volume set /v --size 0
-expect 0 "continuing an interrupted undelete .* 'whole'" q undelete "$M/v/t"
+expect 0 "from the snapshot 'whole'" q undelete "$M/v/t"
 same "$S/whole/v/t" "$M/v/t"
 expect 1 "lacks nothing" q undelete "$M/v/t"
 

@@ -3,6 +3,8 @@
 # Reports of lost data find intact versions in the snapshots of volumes, and in those whose names a volume hides.
 # shellcheck source=tests/real/lib/lib.sh
 . "$TOP/tests/real/lib/lib.sh"
+# shellcheck source=tests/real/lib/rivals.sh
+. "$TOP/tests/real/lib/rivals.sh"
 up --nodes 1 >/dev/null
 cd "$WORK"
 export QUORUMFS_CLUSTER=$D MOUNT=$M
@@ -16,9 +18,8 @@ tee "$M"/db/{table,old} <intact >"$M/web/page"
 q snapshot create own --volume /db
 mv "$M/db/old" "$M/db/new"
 overwrite db/table db/new
-q snapshot create same
-overwrite web/page
-q snapshot create same --volume /web
+repair_page() { cp intact "$M/web/page"; }
+make_rivals /web repair_page 'overwrite web/page'
 head -c 1M /dev/urandom >"$M/later"
 q scrub
 down
@@ -33,7 +34,7 @@ q backup -q --from-survivor "$D/n1" --snapshot own --skip-damaged --path /db - |
 
 say "the advice of scrub"
 up >/dev/null
-expect 1 '^  /web/page: same, as /.snapshots/same/web/page$' q scrub --list-damaged
+expect 1 "^  /web/page: /web/.snapshots/$name of the volume /web\$" q scrub --list-damaged
 eval "$(grep -E '^  (quorumfs undelete|mv) ' <<<"$said")"
 for file in db/table db/new web/page; do cmp intact "$M/$file"; done
 down >/dev/null

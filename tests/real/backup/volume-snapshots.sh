@@ -50,20 +50,15 @@ expect 1 "no snapshot named 'before'" show snapshot=before,subdir=/apps
 expect 1 "no snapshot named 'before'" q backup -q --snapshot before whole.tar
 expect 1 "no snapshot named 'before'" q backup -q --snapshot before --path /apps whole.tar
 
-say "its name hides that of the cluster's snapshot, and it follows the volume"
-q snapshot create before >/dev/null
+say "a mount of the volume shows its own snapshots and the cluster's, and they follow the volume"
 expect 0 '^orders$' cat "$S/.snapshots/before/dir/table"
-expect 0 '^broken$' cat "$M/.snapshots/before/apps/db/dir/table"
-q backup -q --path "$M/.snapshots/before/apps/db" - | tar -xO dir/table | grep -qx broken
-q undelete "$M/.snapshots/before/apps/db/dir/table" --to /of-cluster
 q undelete "$M/apps/db/.snapshots/before/dir/table" --to /of-volume
-expect 0 '^broken orders$' xargs < <(cat "$M/of-cluster" "$M/of-volume")
-expect 1 "has its own snapshot 'before'" q undelete --replace "$M/.snapshots/before/apps/db/dir/table"
+expect 0 '^orders$' cat "$M/of-volume"
 expect 0 '^before$' ls "$S/.snapshots"
 q snapshot create whole >/dev/null
 expect 0 '^broken$' cat "$S/.snapshots/whole/dir/table"
 [ "$(ls "$M/apps/db/.snapshots")" = before ] || die "a snapshot of the cluster has a second path"
-q snapshot delete before whole
+q snapshot delete whole
 mkdir -p "$M/new/place"
 mv "$M/apps/db" "$M/new/place/db"
 rmdir "$M/apps"
@@ -88,12 +83,12 @@ undeletes() {
     as_user env -u QUORUMFS_CLUSTER ./program undelete "${@:2}"
     expect 0 "^$1\$" cat "$M/home/ann/letter"
 }
-save first same
+save first early
 save second same --volume /home
 undeletes second "$M/home/ann/letter"
 undeletes second "$M/home/ann/letter" --from same
 undeletes second "$M/home/.snapshots/same/ann/letter"
-undeletes first "$M/.snapshots/same/home/ann/letter"
+undeletes first "$M/.snapshots/early/home/ann/letter"
 save third later
 undeletes third "$M/home/ann/letter"
 save fourth last --volume /home
@@ -150,4 +145,4 @@ down >/dev/null
 say "an export from a stopped node"
 exported() { q backup -q --from-survivor "$D/n1" --from-survivor "$D/n2" "$@" - | tar -xO ann/letter; }
 expect 0 '^second$' exported --snapshot same --path /home
-expect 0 '^first$' exported --path /.snapshots/same/home
+expect 0 '^first$' exported --path /.snapshots/early/home

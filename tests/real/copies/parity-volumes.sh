@@ -26,6 +26,7 @@ with open(sys.argv[1], "r+b", buffering=0) as file:
 say "the scope has to be chosen, and a volume's option is fixed"
 expect 1 "gains nothing with 3 copies.*parity on --volumes" parity on
 expect 0 "no volume has --parity yet" parity on --volumes --dry-run
+parity off # Otherwise the new volume would turn it on.
 expect 0 "parity is off.*quorumfs parity on --volumes" volume create /films --parity
 volume create /docs
 mkdir films docs

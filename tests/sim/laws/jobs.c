@@ -31,7 +31,7 @@ static void say(struct backup_job *job, const char *text)
 void laws_begin_job(struct laws *w, struct laws_job *j, const struct fs_snapshot *snapshot)
 {
     *j = (struct laws_job){{(struct io_loop *)j, laws_new_client(w, SESSION_MS), .timeout_ms = CALL_MS,
-                            .snapshot = snapshot, .warn = say, .inform = say, .advice = "repeat it"},
+                            .snapshot = snapshot, .warn = say, .restore.inform = say, .advice = "repeat it"},
                            .w = w};
     j->job.holds = holds_new(j->job.loop, j->job.kv, CALL_MS);
     const int err = backup__call(&j->job, &(struct kv_op){.code = KV_STATFS}, &(struct kv_reply){0});

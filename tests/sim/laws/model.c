@@ -206,19 +206,22 @@ static void apply(struct laws_model *m, const struct kv_op *op, const struct kv_
 
 /* ---- snapshots ---- */
 
+/* A standby runs the schedules of volumes when it publishes a copy. The model lacks the files of those snapshots. */
 static void add_snapshots(struct laws_model *m, const struct kv_op *op)
 {
+    const bool is_standby = m->store->site == KV_SITE_STANDBY;
     check(m->store->fs.last.id < LAWS_SNAPSHOTS_MAX);
     for (uint32_t id = m->store->fs.last.id; !m->trees[id]; id--) {
         struct fs_snapshot due = {0};
         if (op->code == KV_VSNAP_DUE) check(fs_snapshot_get(&m->store->fs, id, &due));
+        if (is_standby) fs_snapshot_get(&m->store->fs, id, &due);
         m->trees[id] = omap_snapshot(m->trees[0]);
         m->names[id] = omap_snapshot(m->names[0]);
         m->volume_of[id] = op->code == KV_VSNAP_TAKE ? op->ino : due.volume;
         if (op->code == KV_SNAPSHOT_DUE && fs_snapshot_get(&m->store->fs, id, &due) && due.kind < KV_SNAPSHOT_KINDS)
             m->scheduled_at[id] = due.time;
         if (!m->volume_of[id]) continue;
-        move(m, id, laws_model_volume(m, m->volume_of[id]).text, NULL);
+        if (!is_standby) move(m, id, laws_model_volume(m, m->volume_of[id]).text, NULL);
         m->volume_snapshots++;
     }
 }

@@ -689,7 +689,7 @@ static void test_a_standby_gets_the_volumes_that_the_schedule_omits(void **state
         assert_int_equal(fs_snapshot_totals(place_fs(p.source)).retained, 0);
     }
     assert_false(shows(p.source, 1, table));
-    assert_false(shows(p.standby, 1, table));
+    assert_true(shows(p.standby, 1, table));
     assert_int_equal(differences(&p), 0);
 
     /* Neither site may take a snapshot that lacks the volume for a common base. */
@@ -778,7 +778,7 @@ static void test_a_standby_gets_the_schedule_of_a_volume_but_not_its_snapshots(v
                      -ESTALE);
     standby_sleep(&p.standby->user, 2 * NS_PER_S);
     assert_int_equal(weekly_of(p.standby, db), 3);
-    assert_int_equal(place_fs(p.standby)->volume_snapshots, 0);
+    assert_int_equal(place_fs(p.standby)->volume_snapshots, 1); /* from its own run of the schedule */
 
     switch_sites(&p, false);
     standby_sleep(&p.source->user, 2 * NS_PER_S);
@@ -786,9 +786,53 @@ static void test_a_standby_gets_the_schedule_of_a_volume_but_not_its_snapshots(v
     schedule_volume(p.source, db, 0);
     remove_file(p.source, "db/table");
     copy_now(&p);
-    assert_int_equal(weekly_of(p.standby, db), 0);
+    assert_int_equal(weekly_of(p.standby, db), 3);
     assert_true(shows(p.standby, own, table));
     buf_free(&positions);
+    pair_stop(&p);
+}
+
+static void keep_every(struct place *place, uint64_t volume, uint32_t every_s, uint32_t keep)
+{
+    struct buf data = {0};
+    kv_schedule_encode(&(struct kv_schedule){.every_s = every_s, .keep[KV_SNAPSHOT_EVERY] = keep}, &data);
+    assert_int_equal(
+        place_ask(place, (struct kv_op){.code = KV_VSNAP_SCHEDULE, .ino = volume, .data = buf_slice(&data)}), 0);
+    buf_free(&data);
+}
+
+static void test_a_source_cannot_shorten_the_history_of_a_volume(void **state)
+{
+    struct pair p;
+    start_lone_nodes(&p, 0, 0);
+    assert_int_equal(
+        place_ask(p.source, kv_op_volume_create(FS_ROOT_INO, slice_str("db"), &(struct fs_volume){0}, 0, 0)), 0);
+    put(p.source, "db/table", "rows");
+    const uint64_t db = inode_of(p.source, "db"), table = inode_of(p.source, "db/table");
+    keep_every(p.source, db, 60, 4);
+    copy_now(&p);
+    struct fs_snapshot first;
+    assert_true(fs_volume_snapshot_next(place_fs(p.standby), db, 0, &first));
+
+    /* The history does not age without copies. */
+    standby_sleep(&p.standby->user, 300 * NS_PER_S);
+    assert_int_equal(place_fs(p.standby)->volume_snapshots, 1);
+
+    remove_file(p.source, "db/table");
+    keep_every(p.source, db, 1, 1);
+    for (unsigned copies = 0; copies < 6; copies++) {
+        standby_sleep(&p.standby->user, 2 * NS_PER_S);
+        copy_now(&p);
+    }
+    assert_true(shows(p.standby, first.id, table));
+
+    /* A shorter schedule spares what a promotion has kept, and a standby's owner can end a schedule. */
+    switch_sites(&p, false);
+    keep_every(p.source, db, 1, 1);
+    standby_sleep(&p.source->user, 5 * NS_PER_S);
+    assert_true(shows(p.source, first.id, table));
+    assert_true(place_fs(p.standby)->volume_snapshots > 0);
+    keep_every(p.standby, db, 0, 0);
     pair_stop(&p);
 }
 
@@ -1358,6 +1402,7 @@ int main(void)
         cmocka_unit_test(test_undeleted_data_is_neither_sent_nor_stored_again),
         cmocka_unit_test(test_a_standby_gets_the_volumes_that_the_schedule_omits),
         cmocka_unit_test(test_a_standby_gets_the_options_of_volumes),
+        cmocka_unit_test(test_a_source_cannot_shorten_the_history_of_a_volume),
         cmocka_unit_test(test_a_standby_gets_the_schedule_of_a_volume_but_not_its_snapshots),
         cmocka_unit_test(test_a_standby_keeps_the_settings_of_a_deleted_volume),
         cmocka_unit_test(test_a_lone_standby_stores_file_data_once),

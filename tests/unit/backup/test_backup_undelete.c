@@ -12,6 +12,7 @@
 #include "admin/backup/archive/sink.h"
 #include "admin/backup/archive/writer.h"
 #include "admin/backup/increment.h"
+#include "admin/backup/undelete/draft.h"
 #include "admin/hold/hold.h"
 #include "base/format.h"
 #include "fs/snapshots/history.h"
@@ -296,6 +297,9 @@ static bool try_killing(bool replaces, unsigned changes)
     char *bad_files = describe(true);
     bool killed = run_job(&snapshot, replaces, changes) == -EINTR;
     assert_files_are_among(good_files, bad_files);
+    char *visible = describe(true);
+    if (!replaces && visible[1]) assert_string_equal(visible, good_files); /* The tree is whole or absent. */
+    free(visible);
     if (replaces) ino_of("above/t/sub/second"); /* It becomes a hard link in one step. */
     if (killed) assert_int_equal(run_job(&snapshot, replaces, 0), 0);
     char *result = describe(false);
@@ -392,8 +396,10 @@ static void intrude(const char *path, enum intrusion how, bool forced)
     rig.late_write = (struct kv_call){.op = {.code = KV_WRITE, .ino = ino, .off = FILE_BYTES, .data = slice_str("!")},
                                       .done = ignore_reply};
 
-    struct backup_job job = {
-        .kv = client(rig.world, ++rig.seed, false), .snapshot = &snapshot, .since = &present, .despite_locks = forced};
+    struct backup_job job = {.kv = client(rig.world, ++rig.seed, false),
+                             .snapshot = &snapshot,
+                             .since = &present,
+                             .copy.despite_locks = forced};
     int expected = how == LATE_WRITE ? -EBUSY : forced ? 0 : -ETXTBSY;
     assert_int_equal(backup_replace(&job, "/above/t"), expected);
     fake_run(&rig.world->f, 50 * MS);
@@ -463,7 +469,7 @@ static int back_up(const struct fs_snapshot *snapshot, const struct fs_snapshot 
     struct backup_job job = job_for(snapshot, since);
     int fd = memfd_create("archive", MFD_CLOEXEC);
     if (backup_create(&job, "/above/t", fd, false)) fail_msg("%s", job.message);
-    *id = job.id;
+    *id = job.archive.id;
     return fd;
 }
 
@@ -503,7 +509,7 @@ static void an_increment_has_all_names_and_no_omitted_file(void **state)
 static int increment_that_lists_omitted_files(uint64_t base_id)
 {
     static const char list[] = "fdb/table";
-    struct backup_job job = {.index = 1, .id = 1, .base_id = base_id};
+    struct backup_job job = {.archive = {.index = 1, .id = 1, .base_id = base_id}};
     struct backup__member removals = {.attr = {.mode = S_IFREG, .size = sizeof list}}, volume = {.attr.mode = S_IFDIR};
     int fd = memfd_create("archive", MFD_CLOEXEC);
     struct backup__writer *writer = backup__writer_open(&job, fd, false);
@@ -627,7 +633,7 @@ static void undelete_counts_an_omitted_volume(void **state)
 #define DRAFT FS_CLONE_PREFIX "copy"
 
 enum { LIMIT_BYTES = 1000 * 1000, LIMIT_FILES = 3, RETAINED = 12345 };
-enum work { CLONE, DISCARD, UNDELETE };
+enum work { CLONE, DISCARD, UNDELETE, DELETE };
 
 /* The volume "above" has every option, and more files than its limit. */
 static uint64_t start_with_volume(uint64_t seed)
@@ -638,7 +644,6 @@ static uint64_t start_with_volume(uint64_t seed)
     const uint64_t id = change(kv_op_volume_create(FS_ROOT_INO, slice_str("above"),
                                                    &(struct fs_volume){.exclusive = true, .parity = true}, OWNER, 0));
     change(kv_op_quota_set(id, 0, account));
-    change((struct kv_op){.code = KV_SETXATTR, .ino = id, .name = slice_str(KV_EXCLUSIVE_XATTR)});
     build_tree(id);
     change((struct kv_op){.code = KV_SETATTR, .ino = id, .flags = FS_SET_MODE, .mode = 0710});
     change((struct kv_op){.code = KV_VOLUME_SET,
@@ -690,6 +695,7 @@ static int work_on_volume(enum work work, const struct fs_snapshot *snapshot, co
     rig.changes_left = changes;
     if (work == CLONE && backup_clone_check(&job, &clone) == 0) backup_clone(&job, &clone);
     if (work == DISCARD) backup_clone_discard(&job, target, &(bool){0});
+    if (work == DELETE) backup_delete_volume(&job, volume_at(target + 1), target);
     if (work == UNDELETE) backup_undelete(&job, "/above", target);
     rig.job = NULL;
     if (job.err && job.err != -EINTR) print_message("%s\n", job.message);
@@ -752,7 +758,7 @@ static void a_clone_discards_the_draft_of_another_snapshot(void **state)
     const struct fs_snapshot newer = take_snapshot();
     unsigned changes = 0;
     while (!fs_child(store(), fs_child(store(), volume_at(DRAFT), slice_str("t"), NULL), slice_str("a"), NULL))
-        assert_int_equal(work_on_volume(CLONE, &older, "/copy", changes += 20), -EINTR);
+        assert_int_equal(work_on_volume(CLONE, &older, "/copy", changes += 5), -EINTR);
     assert_int_equal(work_on_volume(CLONE, &newer, "/copy", 0), 0);
     assert_true(is_described_by("copy", wanted));
     free(wanted);
@@ -788,7 +794,14 @@ static void delete_volume(void)
     remove_entry(FS_ROOT_INO, "above", KV_VOLUME_DELETE);
 }
 
-/* Until the volume has all its files, no service can start on it. */
+static uint64_t entries_of(uint64_t dir)
+{
+    struct fs_attr attr;
+    assert_int_equal(fs_getattr(store(), dir, &attr), 0);
+    return attr.size;
+}
+
+/* The volume appears only when it has all its files. */
 static void a_deleted_volume_returns_with_its_settings(void **state)
 {
     for (unsigned changes = 1, killed = true; killed; changes += changes < 8 ? 1 : 3) {
@@ -799,10 +812,13 @@ static void a_deleted_volume_returns_with_its_settings(void **state)
         delete_volume();
         killed = work_on_volume(UNDELETE, &snapshot, target, changes) == -EINTR;
         char *left = describe_as_above(target + 1, true);
-        assert_true(!volume_at(target + 1) || is_unfinished(volume_at(target + 1)) || strcmp(left, files) == 0);
+        assert_true(!volume_at(target + 1) || strcmp(left, files) == 0);
+        for (struct fs_volume v = {0}; fs_volume_next(store(), v.id, &v);)
+            assert_true(v.unfinished || v.used.files == 9);
         assert_int_equal(work_on_volume(UNDELETE, &snapshot, target, 0), 0);
         assert_true(is_described_by(target + 1, wanted));
         assert_has_settings(target + 1);
+        assert_int_equal(entries_of(FS_ROOT_INO), 1);
         free(left);
         free(files);
         free(wanted);
@@ -998,6 +1014,139 @@ static void a_restore_into_a_part_leaves_the_mark_of_another(void **state)
     end_world();
 }
 
+/* ---- drafts ---- */
+
+static void undelete_discards_no_directory_that_only_has_the_name_of_a_draft(void **state)
+{
+    const struct backup__draft_name draft = backup__draft_name(slice_str("above"), 1);
+    const struct fs_snapshot snapshot = start_world(1);
+    rename_entry(FS_ROOT_INO, "above", draft.text);
+    char *before = describe_as_above(draft.text, false);
+    undelete_to(&snapshot, "/above", "/above", NULL);
+    assert_true(is_described_by("above", before) && is_described_by(draft.text, before));
+    free(before);
+    end_world();
+}
+
+static void undelete_takes_no_draft_from_a_snapshot(void **state)
+{
+    start_world(1);
+    make(ino_of("above/t"), backup__draft_name(slice_str("x"), 1).text, S_IFDIR | 0700);
+    const struct fs_snapshot snapshot = take_snapshot();
+    undelete_to(&snapshot, "/above/t", "/above/copy", NULL);
+    assert_int_equal(entries_of(ino_of("above/copy")), entries_of(ino_of("above/t")) - 1);
+    end_world();
+}
+
+static void undelete_completes_the_directories_of_0_13(void **state)
+{
+    const struct fs_snapshot snapshot = start_world(1);
+    char *wanted = describe(false), *mark = str_printf("%u created", snapshot.id);
+    move_away();
+    const uint64_t top = make(make(FS_ROOT_INO, "above", S_IFDIR | S_ISVTX | 0700), "t", S_IFDIR | 0755);
+    change(
+        (struct kv_op){.code = KV_SETXATTR, .ino = top, .name = slice_str(UNFINISHED_XATTR), .data = slice_str(mark)});
+    make(top, "sub", S_IFDIR | S_ISVTX | 0700);
+    undelete_to(&snapshot, "/above/t", "/above/t", NULL);
+    assert_true(is_described_by("above", wanted));
+    free(wanted);
+    free(mark);
+    end_world();
+}
+
+/* ---- replacing and deleting a volume ---- */
+
+static struct fs_snapshot take_own_snapshot(uint64_t volume)
+{
+    struct fs_snapshot snapshot;
+    change((struct kv_op){.code = KV_VSNAP_PREPARE, .ino = volume});
+    change((struct kv_op){.code = KV_VSNAP_TAKE, .ino = volume});
+    assert_true(fs_snapshot_get(store(), rig.last.reply.off, &snapshot));
+    snapshot.name = (struct slice){0};
+    return snapshot;
+}
+
+static void a_deletion_keeps_the_snapshots_until_the_files_are_gone(void **state)
+{
+    for (unsigned changes = 1, killed = true; killed; changes++) {
+        const uint64_t id = start_with_volume(changes);
+        char *files = describe(true);
+        take_own_snapshot(id);
+        killed = work_on_volume(DELETE, NULL, "/above", changes) == -EINTR;
+        char *left = describe(true);
+        if (volume_at("above")) {
+            assert_true(is_unfinished(id) || strcmp(left, files) == 0);
+            assert_true(fs_snapshot_totals(store()).count == 1 || entries_of(id) == 0);
+            assert_int_equal(work_on_volume(DELETE, NULL, "/above", 0), 0);
+        }
+        assert_int_equal(entries_of(FS_ROOT_INO) + fs_snapshot_totals(store()).count, 0);
+        assert_true(killed || changes > 15);
+        free(files);
+        free(left);
+        end_world();
+    }
+}
+
+static void advise(struct backup_job *job, uint64_t volume, bool was_unfinished) { job->advice = "repeat it"; }
+
+/* Returns whether it was killed. */
+static bool replace_from(int fd, unsigned changes)
+{
+    struct backup_job job = job_for(NULL, NULL);
+    job.kv = client(rig.world, ++rig.seed, false);
+    job.restore.before_replacing = advise;
+    rig.job = &job;
+    rig.changes_left = changes;
+    assert_int_equal(lseek(fd, 0, SEEK_SET), 0);
+    if (backup_restore(&job, &(struct backup_input){fd, "archive"}, 1, "/above") && job.err != -EINTR)
+        fail_msg("%s", job.message);
+    rig.job = NULL;
+    fake_run(&rig.world->f, 50 * MS);
+    kv_client_free(job.kv);
+    return job.err;
+}
+
+static void a_replaced_volume_is_unfinished_until_it_is_whole(void **state)
+{
+    for (unsigned changes = 1, killed = true; killed; changes++) {
+        const uint64_t id = start_with_volume(changes);
+        change((struct kv_op){.code = KV_VOLUME_SET, .ino = id, .flags = KV_VOLUME_FILES});
+        const int fd = archive_of(NULL, "/above");
+        fill(ino_of("above/t/a"), 'x');
+        make_file(id, "surplus");
+        char *files = describe(true);
+        killed = replace_from(fd, changes);
+        char *left = describe(true);
+        if (is_unfinished(id) || strcmp(left, files) == 0) assert_false(replace_from(fd, 0));
+        assert_true(volume_at("above") == id && !is_unfinished(id) && !exists("above/surplus"));
+        assert_int_equal(ino_of("above/t/sub/second"), ino_of("above/t/linked"));
+        change((struct kv_op){.code = KV_READ, .ino = ino_of("above/t/a"), .len = 1});
+        assert_true(slice_eq(rig.last.reply.data, slice_str("a")));
+        assert_int_equal(entries_of(ino_of("above/t")) + entries_of(ino_of("above/t/sub")), 9);
+        assert_true(killed || changes > 40);
+        free(files);
+        free(left);
+        close(fd);
+        end_world();
+    }
+}
+
+static void an_archive_that_omits_a_volume_does_not_replace_it(void **state)
+{
+    start_world(1);
+    make_file(make_volume("db", KV_UNSCHEDULED), "table");
+    const struct fs_snapshot night = take_scheduled();
+    const int fd = archive_of(&night, "/above/t/db");
+    struct backup_job job = job_for(NULL, NULL);
+    job.restore.before_replacing = advise;
+    assert_int_equal(lseek(fd, 0, SEEK_SET), 0);
+    backup_restore(&job, &(struct backup_input){fd, "archive"}, 1, "/above/t/db");
+    assert_outcome(&job, "lacks the files");
+    assert_true(exists("above/t/db/table"));
+    close(fd);
+    end_world();
+}
+
 /* ---- the border of parity ---- */
 
 enum { HOLE_BYTES = 3 * MIB };
@@ -1174,6 +1323,12 @@ int main(void)
         cmocka_unit_test(undelete_shows_no_entry_to_more_users),
         cmocka_unit_test(undelete_fills_no_directory_of_another_owner),
         cmocka_unit_test(a_copy_reopens_no_file),
+        cmocka_unit_test(an_archive_that_omits_a_volume_does_not_replace_it),
+        cmocka_unit_test(undelete_discards_no_directory_that_only_has_the_name_of_a_draft),
+        cmocka_unit_test(undelete_takes_no_draft_from_a_snapshot),
+        cmocka_unit_test(undelete_completes_the_directories_of_0_13),
+        cmocka_unit_test(a_deletion_keeps_the_snapshots_until_the_files_are_gone),
+        cmocka_unit_test(a_replaced_volume_is_unfinished_until_it_is_whole),
     };
     if (getenv("QFS_ONLY")) cmocka_set_test_filter(getenv("QFS_ONLY"));
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -73,20 +73,10 @@ static void a_new_volume_is_exclusive_unless_asked(void **state)
     world_free(world);
 }
 
-static void an_old_cluster_gives_no_shared_volume_unasked(void **state)
-{
-    world = world_new_at(1, LEVEL_0_12);
-    assert_int_equal(ask(DRIVER_CREATE, "db", NULL), REFUSED);
-    assert_int_equal(ask(DRIVER_CREATE, "db", "true"), EXCLUSIVE);
-    assert_int_equal(ask(DRIVER_CREATE, "media", "false"), SHARED);
-    world_free(world);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_new_volume_is_exclusive_unless_asked),
-        cmocka_unit_test(an_old_cluster_gives_no_shared_volume_unasked),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

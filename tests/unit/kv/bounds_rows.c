@@ -562,9 +562,8 @@ bool bounds_row(const struct scene *s, size_t number, struct row *out)
         {OP(STANDBY_GAP)},
         {OP(STANDBY_RELEASE), GUEST, .prepare = promote, .grows = {[SNAPSHOTS] = SNAPSHOT_LIMIT}},
 
-        {OP(VOLUME_CREATE, .ino = work, .name = TEXT("new")), .grows = {[VOLUMES] = VOLUME_LIMIT}},
-        {OP(VOLUME_CREATE_WITH, .ino = work, .name = TEXT("new"), .flags = KV_VOLUME_NO_SNAPSHOTS),
-         .grows = {[VOLUMES] = VOLUME_LIMIT}},
+        {OP(VOLUME_CREATE, .ino = work, .name = TEXT("new"))},
+        {OP(VOLUME_CREATE_WITH, .ino = work, .name = TEXT("new"), .flags = KV_VOLUME_NO_SNAPSHOTS)},
         {OP(VOLUME_SET, .ino = s->volume, .flags = KV_VOLUME_BYTES, .len = INT32_MAX)},
         {OP(VOLUME_EXCLUSIVE, .ino = s->volume, .flags = FS_VOLUME_EXCLUSIVE)},
         {OP(VOLUME_MARK, .ino = s->volume, .data = bytes)},

@@ -6,6 +6,7 @@
 #include <cmocka.h>
 
 #include "kv/space/forecast.h"
+#include "kv/proto/volume_changes.h"
 #include "kv/space/place_plan.h"
 #include "kv/store/space/copies.h"
 
@@ -339,6 +340,33 @@ static void only_its_own_operation_widens_the_scope(void **state)
     omap_free(map);
 }
 
+static struct kv_parity parity_at_0_14(struct omap *map, struct kv_op op)
+{
+    assert_int_equal(kv__parity_exec(map, &op, LEVEL_0_14), 0);
+    return kv__copies_load(map).parity;
+}
+
+static void a_new_volume_turns_parity_on_unless_the_owner_has_chosen(void **state)
+{
+    struct omap *map = omap_new();
+    const struct kv_op offer = kv_op_parity_by_default();
+    assert_int_equal(kv__parity_exec(map, &offer, LEVEL_0_13), -EINVAL);
+    assert_int_equal(parity_at_0_14(map, offer).after_s, KV_PARITY_AFTER_DEFAULT_S);
+    assert_int_equal(parity_at_0_14(map, kv__op_parity_record(5, 2)).volume_parities, 2);
+    assert_int_equal(parity_at_0_14(map, kv__op_parity_record(3, 1)).volume_parities, 1);
+
+    /* The owner's code stays until the members change. */
+    parity_at_0_14(map, kv_op_parity_scope((struct kv_parity){.on = true, .volume_parities = 1}));
+    assert_int_equal(parity_at_0_14(map, kv__op_parity_record(5, 2)).volume_parities, 1);
+    assert_int_equal(parity_at_0_14(map, kv__op_parity_record(6, 2)).volume_parities, 2);
+
+    parity_at_0_14(map, kv_op_parity_scope((struct kv_parity){.on = true}));
+    assert_int_equal(parity_at_0_14(map, offer).volume_parities, 0);
+    parity_at_0_14(map, kv_op_parity_set((struct kv_parity){0}));
+    assert_false(parity_at_0_14(map, offer).on);
+    omap_free(map);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -361,6 +389,7 @@ int main(void)
         cmocka_unit_test(films_lack_a_copy_once_parity_is_off),
         cmocka_unit_test(parity_columns_follow_the_voters_and_the_copies),
         cmocka_unit_test(only_its_own_operation_widens_the_scope),
+        cmocka_unit_test(a_new_volume_turns_parity_on_unless_the_owner_has_chosen),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,44 @@
+/* marks.c - see marks.h. */
+#include "admin/backup/marks.h"
+
+struct backup__mark backup__read_mark(struct backup_job *job, uint64_t tag, const struct fs_attr *dir)
+{
+    struct backup__request request = {0};
+    struct backup__mark mark = {0};
+    uint64_t id;
+    if (!S_ISDIR(dir->mode) || !dir->has_xattr) return mark;
+    backup__start(job, &request,
+                  &(struct kv_op){.code = KV_GETXATTR, .ino = dir->ino | tag, .name = slice_str(UNFINISHED_XATTR)});
+    int err = backup__finish(job, &request);
+    size_t digits = backup__decimal(request.reply.data, &id);
+    if (err >= 0 && id <= UINT32_MAX) mark = (struct backup__mark){(uint32_t)id, digits < request.reply.data.n};
+    if (err < 0 && err != -ENODATA && err != -ENOENT && err != -ESTALE)
+        backup_fail(job, err, "cannot read the attributes of a directory: %s", err_text(err));
+    buf_free(&request.data);
+    return mark;
+}
+
+uint32_t backup_unfinished(struct backup_job *job, const struct fs_snapshot *snapshot, const struct fs_attr *dir)
+{
+    return backup__read_mark(job, snapshot ? fs_snapshot_tag(snapshot->id) : 0, dir).snapshot;
+}
+
+int backup_show_unfinished(struct backup_job *job, uint64_t id, bool is_unfinished)
+{
+    static const char no_snapshot[] = "4294967295"; /* `undelete` stores the id of its snapshot there. */
+    struct kv_op op = {
+        .code = is_unfinished ? KV_SETXATTR : KV_REMOVEXATTR, .ino = id, .name = slice_str(UNFINISHED_XATTR)};
+    if (is_unfinished) op.data = slice_str(no_snapshot);
+    if (job->err) return job->err;
+    const int err = backup__call(job, &op, &(struct kv_reply){0});
+    /* A root that is immutable, or has no room for another attribute, goes without it. */
+    if (!err || err == -ENODATA || err == -EPERM || err == -ENOSPC) return 0;
+    return backup_fail(job, err, "cannot mark a volume as %sfinished: %s", is_unfinished ? "un" : "", err_text(err));
+}
+
+bool backup__has_room_for_mark(const struct backup__member *member)
+{
+    unsigned fields = 0;
+    for (struct reader in = reader_of(buf_slice(&member->xattrs)); reader_left(&in); fields++) get_slice32(&in);
+    return fields / 2 < FS_XATTR_MAX;
+}

@@ -1,0 +1,155 @@
+/* remove.c - see remove.h.
+ *
+ * Few trees have protected files or volumes, and a listing shows neither. The first pass therefore ignores what it
+ * cannot delete, and a second one examines each object that is left. */
+#include "admin/backup/remove.h"
+
+#include <stdlib.h>
+
+#include "admin/backup/pipeline.h"
+#include "admin/backup/undelete/copied_volumes.h"
+#include "base/format.h"
+#include "kv/proto/volume_snapshots.h"
+
+enum { PAGE_BYTES = 256 * KIB };
+
+struct subdirectory {
+    uint64_t parent, ino;
+    char *name;
+};
+
+struct pass {
+    struct backup__pipeline pipeline;
+    enum backup__purpose purpose;
+    const char *path;
+    struct buf found; /* struct subdirectory; each precedes those below it */
+};
+
+static int judge(struct backup_job *job, int err, const char *path)
+{
+    return err ? backup_fail(job, err, "cannot delete " PATH_FORMAT ": %s", path, err_text(err)) : job->err;
+}
+
+static void submit(struct pass *p, uint64_t ino, struct kv_op op)
+{
+    struct backup__inode *inode = backup__inode_existing(&p->pipeline, ino, slice_str(p->path));
+    backup__inode_set_purpose(inode, p->purpose);
+    backup__inode_change(inode, &op);
+    backup__inode_release(inode);
+}
+
+static bool is_volume(struct backup_job *job, uint64_t dir)
+{
+    struct fs_volume_settings settings;
+    return backup__settings_of(job, dir, &settings) && settings.volume.id == dir;
+}
+
+static void remove_entry(struct pass *p, uint64_t dir, struct slice name, const struct fs_attr *attr)
+{
+    struct backup_job *job = p->pipeline.job;
+    const bool examines = p->purpose == PIPELINE_DELETES;
+    if (examines && S_ISDIR(attr->mode) && is_volume(job, attr->ino))
+        return (void)backup__remove(job, dir, name, attr->ino, p->path);
+    if (examines && (S_ISREG(attr->mode) || S_ISDIR(attr->mode)))
+        submit(p, attr->ino, (struct kv_op){.code = KV_SETFLAGS, .mode = FS_FLAGS_ALL});
+    if (!S_ISDIR(attr->mode)) return submit(p, dir, (struct kv_op){.code = KV_UNLINK, .name = name});
+    const struct subdirectory below = {dir, attr->ino, str_printf("%.*s", (int)name.n, (const char *)name.p)};
+    buf_append(&p->found, &below, sizeof below);
+}
+
+static void remove_leaves(struct pass *p, uint64_t dir)
+{
+    struct backup_job *job = p->pipeline.job;
+    struct backup__request request = {0};
+    struct buf after = {0};
+    struct fs_attr attr;
+    struct slice name;
+    while (!job->err && !request.reply.off) {
+        const struct kv_op op = {.code = KV_READDIR, .ino = dir, .name = buf_slice(&after), .len = PAGE_BYTES};
+        backup__pipeline_gather(&p->pipeline);
+        backup__start(job, &request, &op);
+        judge(job, backup__finish(job, &request), p->path);
+        for (struct reader in = reader_of(request.reply.data); !job->err && kv_dirent_next(&in, &name, &attr);) {
+            buf_clear(&after);
+            put_bytes(&after, name);
+            remove_entry(p, dir, name, &attr);
+        }
+    }
+    buf_free(&request.data);
+    buf_free(&after);
+}
+
+static void run_pass(struct backup_job *job, uint64_t top, const char *path, enum backup__purpose purpose)
+{
+    struct pass p = {.purpose = purpose, .path = path};
+    struct subdirectory dir;
+    backup__pipeline_init(&p.pipeline, job, false);
+    submit(&p, top, (struct kv_op){.code = KV_SETFLAGS, .mode = FS_FLAGS_PROTECTING});
+    backup__pipeline_drain(&p.pipeline);
+    remove_leaves(&p, top);
+    for (size_t at = 0; at < p.found.n; at += sizeof dir) {
+        memcpy(&dir, p.found.p + at, sizeof dir);
+        remove_leaves(&p, dir.ino);
+    }
+    for (size_t at = p.found.n; at; at -= sizeof dir) {
+        memcpy(&dir, p.found.p + at - sizeof dir, sizeof dir);
+        submit(&p, dir.parent, (struct kv_op){.code = KV_RMDIR, .name = slice_str(dir.name)});
+        free(dir.name);
+    }
+    backup__pipeline_finish(&p.pipeline);
+    buf_free(&p.found);
+}
+
+int backup__empty(struct backup_job *job, uint64_t dir, const char *path)
+{
+    struct kv_reply left;
+    check(dir != FS_ROOT_INO);
+    run_pass(job, dir, path, PIPELINE_TRIES_DELETING);
+    if (!judge(job, backup__call(job, &(struct kv_op){.code = KV_GETATTR, .ino = dir}, &left), path) && left.attr.size)
+        run_pass(job, dir, path, PIPELINE_DELETES);
+    return job->err;
+}
+
+/* ---- volumes ---- */
+
+static int delete_snapshots(struct backup_job *job, uint64_t volume, const char *path)
+{
+    struct backup__request request = {0};
+    struct kv_volume_history history;
+    struct fs_snapshot snapshot;
+    if (job->err) return job->err;
+    backup__start(job, &request, &(struct kv_op){.code = KV_VSNAP_LIST, .ino = volume});
+    judge(job, backup__finish(job, &request), path);
+    struct reader in = reader_of(request.reply.data);
+    for (kv_volume_history_next(&in, &history); !job->err && kv_snapshot_next(&in, &snapshot);) {
+        const struct kv_op op = {.code = KV_VSNAP_DELETE, .ino = volume, .name = snapshot.name};
+        const int err = backup__call(job, &op, &(struct kv_reply){0});
+        judge(job, err == -ENOENT ? 0 : err, path);
+    }
+    buf_free(&request.data);
+    return job->err;
+}
+
+/* The mark keeps services off what is left, and pauses the schedule. The snapshots go last, so that they can undo an
+ * interrupted deletion. */
+int backup__remove(struct backup_job *job, uint64_t parent, struct slice name, uint64_t dir, const char *path)
+{
+    const struct kv_op op = {.code = is_volume(job, dir) ? KV_VOLUME_DELETE : KV_RMDIR, .ino = parent, .name = name};
+    if (op.code == KV_VOLUME_DELETE && !backup__hold(job, dir, path) && !backup__mark(job, dir, job->advice, path))
+        backup_show_unfinished(job, dir, true);
+    if (backup__empty(job, dir, path) || (op.code == KV_VOLUME_DELETE && delete_snapshots(job, dir, path)))
+        return job->err;
+    return judge(job, backup__call(job, &op, &(struct kv_reply){0}), path);
+}
+
+int backup_delete_volume(struct backup_job *job, uint64_t volume, const char *path)
+{
+    struct slice above = slice_str(path);
+    struct kv_reply parent, found;
+    const struct kv_op up = {.code = KV_LOOKUP, .ino = volume, .name = slice_str("..")};
+    if (backup__hold(job, volume, path) || judge(job, backup__call(job, &up, &parent), path)) return job->err;
+    const struct kv_op down = {.code = KV_LOOKUP, .ino = parent.attr.ino, .name = kv_path_last(&above)};
+    if (backup__call(job, &down, &found) || found.attr.ino != volume)
+        return backup_fail(job, -ENOENT, PATH_FORMAT " has just been renamed, and nothing was deleted", path);
+    return backup__remove(job, down.ino, down.name, volume, path);
+}

@@ -1,0 +1,13 @@
+/* remove.h - deletes trees in the cluster by inode numbers, so that no symbolic link can lead out of them. Flags such
+ * as those of `chattr +i` do not protect a file. Each function can be repeated, and returns job->err. */
+#ifndef QFS_BACKUP_REMOVE_H
+#define QFS_BACKUP_REMOVE_H
+
+#include "admin/backup/job.h"
+
+/* Deletes the entries of a directory, and the volumes among them with their snapshots. `path` is for messages. */
+int backup__empty(struct backup_job *job, uint64_t dir, const char *path);
+/* Also deletes the directory itself, which is `name` in `parent`, and may be a volume. */
+int backup__remove(struct backup_job *job, uint64_t parent, struct slice name, uint64_t dir, const char *path);
+
+#endif

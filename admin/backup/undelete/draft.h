@@ -1,0 +1,46 @@
+/* draft.h - what both kinds of undelete know about unfinished objects.
+ *
+ * A missing tree is built as a *draft*, which is a private directory with a hidden name beside it. The draft gets the
+ * real name when it is whole. No run continues a draft. It discards those that earlier runs have left for that name. */
+#ifndef QFS_BACKUP_DRAFT_H
+#define QFS_BACKUP_DRAFT_H
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <sys/stat.h>
+
+#include "admin/backup/job.h"
+#include "base/affix.h"
+
+#define DRAFT_PREFIX ".unfinished-undelete."
+#define DRAFT_ADVICE                                                                                                   \
+    "an unfinished copy is left in " PATH_FORMAT "; repeating the command removes it, and so does `rm -r`"
+/* The mode of a directory that awaits its attributes. No program has a use for the sticky bit on a private one. */
+#define DRAFT_MODE (S_ISVTX | S_IRWXU)
+
+struct backup__draft_name {
+    char text[sizeof DRAFT_PREFIX "0123456789abcdef.0123456789abcdef"];
+};
+#define DRAFT_STEM_BYTES (sizeof DRAFT_PREFIX "0123456789abcdef." - 1) /* All drafts for one name share these. */
+
+static inline struct backup__draft_name backup__draft_name(struct slice name, uint64_t maker)
+{
+    struct backup__draft_name draft;
+    snprintf(draft.text, sizeof draft.text, DRAFT_PREFIX "%016" PRIx64 ".%" PRIx64, hash64(0, name.p, name.n), maker);
+    return draft;
+}
+
+static inline bool backup__is_draft(struct slice name)
+{
+    return name.n > DRAFT_STEM_BYTES && slice_starts_with(name, slice_str(DRAFT_PREFIX));
+}
+
+/* A rollback creates its directories in place, as the undelete of 0.13.0 did. Returns whether `found` is one of those
+ * that has not received its attributes. */
+static inline bool backup__looks_unfinished(const struct fs_attr *wanted, const struct fs_attr *found)
+{
+    return S_ISDIR(found->mode) && found->ino != wanted->ino && found->uid == wanted->uid &&
+           found->mode != wanted->mode && (found->mode & (S_ISVTX | S_IRWXG | S_IRWXO)) == S_ISVTX;
+}
+
+#endif

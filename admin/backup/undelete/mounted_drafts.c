@@ -1,0 +1,52 @@
+/* mounted_drafts.c - see mounted_drafts.h. */
+#include "admin/backup/undelete/mounted_drafts.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include "util/listing.h"
+
+#define DISCARDED (UINT64_C(1) << 32) /* added to the suffix */
+
+struct backup__draft_name mounted__draft_name(const char *name)
+{
+    return backup__draft_name(slice_str(name), geteuid());
+}
+
+/* All of a draft belongs to its user, so it enters no directory of another. */
+static int remove_tree(int dir, const char *name)
+{
+    struct stat st;
+    if (fstatat(dir, name, &st, AT_SYMLINK_NOFOLLOW)) return errno == ENOENT ? 0 : -errno;
+    if (!S_ISDIR(st.st_mode)) return unlinkat(dir, name, 0) ? -errno : 0;
+    if (st.st_uid != geteuid()) return -EPERM;
+    if ((st.st_mode & S_IRWXU) != S_IRWXU) fchmodat(dir, name, S_IRWXU, AT_SYMLINK_NOFOLLOW);
+    LISTING_AT(list, dir, name, O_NOFOLLOW);
+    int err = 0;
+    while (!err && listing_next(&list)) err = remove_tree(list.fd, list.name);
+    if (err || list.err) return err ? err : list.err;
+    return unlinkat(dir, name, AT_REMOVEDIR) ? -errno : 0;
+}
+
+/* The draft loses its name first, so that a run which is still filling it cannot publish what is left of it. */
+int mounted__draft_discard(int dir, const char *name)
+{
+    struct stat st;
+    const struct backup__draft_name draft = mounted__draft_name(name),
+                                    taken = backup__draft_name(slice_str(name), DISCARDED + geteuid());
+    const int err = remove_tree(dir, taken.text);
+    if (err || fstatat(dir, draft.text, &st, AT_SYMLINK_NOFOLLOW)) return err || errno == ENOENT ? err : -errno;
+    if (st.st_uid != geteuid() || !S_ISDIR(st.st_mode)) return -EPERM;
+    return renameat(dir, draft.text, dir, taken.text) ? -errno : remove_tree(dir, taken.text);
+}
+
+int mounted__draft_publish(int dir, const char *name, int fd)
+{
+    struct stat own, named;
+    const struct backup__draft_name draft = mounted__draft_name(name);
+    if (fstat(fd, &own) || fstatat(dir, draft.text, &named, AT_SYMLINK_NOFOLLOW)) return -errno;
+    if (own.st_ino != named.st_ino) return -EBUSY;
+    if (renameat2(dir, draft.text, dir, name, RENAME_NOREPLACE) == 0) return 0;
+    /* On a filesystem without that flag, a directory can replace only an empty one. */
+    return errno == EINVAL && renameat(dir, draft.text, dir, name) == 0 ? 0 : -errno;
+}

@@ -1,0 +1,13 @@
+/* mounted_drafts.h - the drafts (draft.h) of an undelete through a mount. A draft's suffix is the id of its user. */
+#ifndef QFS_BACKUP_MOUNTED_DRAFTS_H
+#define QFS_BACKUP_MOUNTED_DRAFTS_H
+
+#include "admin/backup/undelete/draft.h"
+
+struct backup__draft_name mounted__draft_name(const char *name);
+/* These take the real name in a directory, and return 0 or a negative errno. Discarding succeeds if there is no draft,
+ * and fails with -EPERM if it is another user's. Publishing fails unless the draft is the open directory `fd`. */
+int mounted__draft_discard(int dir, const char *name);
+int mounted__draft_publish(int dir, const char *name, int fd);
+
+#endif
