@@ -57,7 +57,7 @@ static void make_cells(struct trial *t, const struct row *row)
         if (t->numbers >= VAST && prng_chance(&r, 5)) term.scale = 17;
         if (prng_chance(&r, 10) || t->is_distinct[i]) term.scale = MR_TERM_EMPTY;
         if (t->is_distinct[i])
-            make_key(&t->texts[i], prng_below(&r, 3000));
+            make_key(&t->texts[i], prng_below(&r, max_u64(3000, t->rows_n / 2)));
         else if (t->numbers == WITH_EXPONENTS && prng_chance(&r, 5))
             buf_printf(&t->texts[i], "%de%d", (int)prng_below(&r, 99), (int)prng_below(&r, 30));
         t->cells[i] = (struct mr_cell){term, buf_slice(&t->texts[i])};
@@ -244,6 +244,9 @@ static void odd_memory(void **state)
 /* Keys that never repeat make the table pause. */
 static void many_keys(void **state) { run_trial(4, 200000, 4999999, 37 * MIB + 1); }
 
+/* With so many reducers, each has one bucket, and that spills before its end. */
+static void one_key_with_many_members(void **state) { run_trial(15, 60000, 1, 700 * KIB + 1); }
+
 static void a_cleared_table_has_room(void **state)
 {
     for (uint64_t memory = 512 * KIB; memory < 3 * MIB; memory += 199999) {
@@ -264,6 +267,8 @@ static void a_cleared_table_has_room(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(few_rows), cmocka_unit_test(odd_memory),
-                                       cmocka_unit_test(many_keys), cmocka_unit_test(a_cleared_table_has_room)};
+                                       cmocka_unit_test(many_keys), cmocka_unit_test(one_key_with_many_members),
+                                       cmocka_unit_test(a_cleared_table_has_room)};
+    cmocka_set_test_filter(getenv("QFS_ONLY"));
     return cmocka_run_group_tests(tests, test_begin, test_end);
 }
