@@ -10,6 +10,7 @@ enum {
     VERSIONS_MAX = 64, /* An inode with more saved rows counts as changed. */
     DEPTH_MAX = 32,    /* The replacement of a higher directory is not noticed. */
     ALIASES_MAX = 8,
+    RENAMED_MAX = 8,          /* So many equal directories that have left an entry keep their own records. */
     ROW_BYTES_MAX = 16 * KIB, /* Any further record of an entry closes it to everybody. */
     PAGE_BYTES = 128 * KIB,
     PAGE_ROWS = 8192,
@@ -17,7 +18,8 @@ enum {
     OPEN_DIRECTORY = OPEN_FILE | S_IXUSR | S_IXGRP | S_IXOTH,
 };
 
-#define ITSELF slice_str(".")
+#define ITSELF   slice_str(".")
+#define REPLACED slice_str("..")
 
 struct slice fs__acl_of(const struct fs *fs, const struct fs_attr *inode)
 {
@@ -51,7 +53,20 @@ static bool have_same_mode(const struct fs_attr *a, const struct fs_attr *b)
     return a->mode == b->mode && a->uid == b->uid && a->gid == b->gid;
 }
 
-/* Replaces the record of an inode, or an equal record of an entry. */
+static bool are_equal(const struct fs_last_rights *a, const struct fs_last_rights *b)
+{
+    return have_same_mode(&a->attr, &b->attr) && a->dir == b->dir && slice_eq(a->acl, b->acl);
+}
+
+static unsigned count_equal(struct reader in, const struct fs_last_rights *rights)
+{
+    unsigned count = 0;
+    for (struct fs_last_rights other; fs__last_rights_next(&in, &other);) count += are_equal(&other, rights);
+    return count;
+}
+
+/* Replaces the record of an inode, or an equal record of an entry. The record of a directory also leads to the
+ * namesakes in it, so it gives way only when there are too many. */
 static void store(struct fs *fs, uint64_t id, struct slice name, struct fs_last_rights rights)
 {
     struct key k;
@@ -63,14 +78,15 @@ static void store(struct fs *fs, uint64_t id, struct slice name, struct fs_last_
     const bool exists = find_row(fs, id, name, &row);
     if (exists && row.value.n >= ROW_BYTES_MAX)
         rights = (struct fs_last_rights){.oldest = rights.oldest, .attr.mode = rights.attr.mode & S_IFMT};
-    for (struct reader in = reader_of(exists ? row.value : slice_str("")); fs__last_rights_next(&in, &other);) {
-        const bool is_equal =
-            have_same_mode(&other.attr, &rights.attr) && other.dir == rights.dir && slice_eq(other.acl, rights.acl);
-        if (is_equal || fs__is_dot(name))
+    struct reader in = reader_of(exists ? row.value : slice_str(""));
+    for (unsigned equals = count_equal(in, &rights); fs__last_rights_next(&in, &other);) {
+        const bool is_equal = are_equal(&other, &rights), is_directory = S_ISDIR(rights.attr.mode);
+        const bool stays = is_equal && is_directory && equals-- < RENAMED_MAX && other.attr.ino != rights.attr.ino;
+        if ((is_equal && !stays) || fs__is_dot(name))
             rights.oldest = min_u64(rights.oldest, other.oldest);
         else if (fs__last_rights_apply(fs, &other))
             fs__last_rights_encode(&other, &value);
-        if (is_equal && other.attr.ino != rights.attr.ino) rights.attr.ino = 0;
+        if (is_equal && !is_directory && other.attr.ino != rights.attr.ino) rights.attr.ino = 0;
     }
     rights.snapshot = fs->last.id;
     fs__last_rights_encode(&rights, &value);
@@ -183,7 +199,7 @@ static uint64_t oldest_namesake(const struct fs *fs, struct bearers b, const str
         if (b.entry.ino == rights->attr.ino || b.entry.type != (rights->attr.mode & S_IFMT)) continue;
         const bool differs_now =
             fs__inode_get(fs->map, b.entry.ino, &now) == 0 && !is_like(fs, rights, &now, UINT32_MAX);
-        if (rights->dir || differs_now || differs_from_past(fs, b.entry.ino, rights))
+        if (rights->dir || S_ISDIR(b.entry.type) || differs_now || differs_from_past(fs, b.entry.ino, rights))
             oldest = min_u64(oldest, b.entry.ino);
     }
     return b.versions > VERSIONS_MAX ? min_u64(oldest, b.dir) : oldest;
@@ -212,6 +228,9 @@ static struct aliases aliases_of(const struct fs *fs, uint64_t dir, unsigned dep
 {
     struct aliases aliases = {{dir}, 1};
     struct bearers own = {0};
+    struct fs_last_rights replaced;
+    for (struct reader in = fs__last_rights_at(fs, dir, REPLACED); fs__last_rights_next(&in, &replaced);)
+        if (replaced.dir) add_alias(&aliases, replaced.dir);
     if (depth < DEPTH_MAX) fs_names(fs, dir, take_name, &own);
     if (!own.dir) return aliases;
     const struct aliases parents = aliases_of(fs, own.dir, depth + 1);
@@ -250,14 +269,29 @@ static void store_with_directories(const struct keeper *k, uint64_t id, struct s
     }
 }
 
+/* A directory that is about to be renamed must still find the ones whose path it has had. */
+static void keep_aliases(struct fs *fs, uint64_t dir)
+{
+    const struct aliases dirs = aliases_of(fs, dir, 0);
+    for (unsigned i = 1; i < dirs.count; i++) {
+        const struct fs_last_rights replaced = {.snapshot = fs->last.id, .oldest = dirs.all[i], .dir = dirs.all[i]};
+        if (fs__last_rights_apply(fs, &replaced)) store(fs, dir, REPLACED, replaced);
+    }
+}
+
+/* A standby cannot tell a move from a removal, and its older snapshots may have a namesake of what has moved. The
+ * source therefore records the move of any inode that a snapshot can have. */
 static void keep_for_namesakes(const struct keeper *k, const struct fs_departure *d, struct fs_last_rights rights)
 {
     const uint32_t open = S_ISDIR(rights.attr.mode) ? OPEN_DIRECTORY : OPEN_FILE;
     rights.dir = d->to == d->dir ? 0 : d->to;
-    if (!rights.dir && !rights.acl.n && (rights.attr.mode & open) == open) return;
+    const bool is_renamed_directory = d->to && S_ISDIR(rights.attr.mode), moves = rights.dir || is_renamed_directory;
+    if (!moves && !rights.acl.n && (rights.attr.mode & open) == open) return;
+    if (is_renamed_directory) keep_aliases(k->fs, d->ino);
     const struct aliases dirs = aliases_of(k->fs, d->dir, 0);
     for (unsigned i = 0; i < dirs.count; i++) {
         rights.oldest = oldest_namesake(k->fs, (struct bearers){.dir = dirs.all[i], .name = d->name}, &rights);
+        if (!i && moves && d->ino < k->fs->last.next_ino) rights.oldest = min_u64(rights.oldest, d->dir);
         if (fs__last_rights_apply(k->fs, &rights)) store_with_directories(k, dirs.all[i], d->name, rights);
     }
 }
@@ -355,5 +389,12 @@ int fs__last_rights_import(struct fs *fs, const struct fs_record *record)
     rights.oldest = min_u64(rights.oldest, own);
     rights.snapshot = fs->last.id;
     if (fs__last_rights_apply(fs, &rights)) store(fs, record->ino, record->name, rights);
+    if (fs__is_dot(record->name) || fs__is_dotdot(record->name)) return 0;
+    if (S_ISDIR(rights.attr.mode)) keep_aliases(fs, rights.attr.ino);
+    const struct aliases dirs = aliases_of(fs, record->ino, 0);
+    for (unsigned i = 1; i < dirs.count; i++) {
+        rights.oldest = oldest_namesake(fs, (struct bearers){.dir = dirs.all[i], .name = record->name}, &rights);
+        if (fs__last_rights_apply(fs, &rights)) store(fs, dirs.all[i], record->name, rights);
+    }
     return 0;
 }

@@ -2,13 +2,15 @@
  *
  * Present permissions also close the snapshots (withdrawn.h). These records stand in for them once the inode is gone,
  * or has left a name that a snapshot has for another inode. A record is kept only if the inode's permissions or its
- * directory differ from those in a snapshot, and it goes with the last snapshot that it can apply to.
+ * directory differ from those in a snapshot, or if it is a renamed directory. It goes with the last snapshot that it can
+ * apply to.
  *
  * The records are saved rows (history.h) of a kind that no view shows. Each key has one row, with the id of the newest
  * snapshot at its last change.
  *
  *   key                value
  *   b | ino | "."      the record of that inode; a directory that another record names has one in advance
+ *   b | dir | ".."     for a renamed directory, a record for each one whose path it has had, which is in its `dir`
  *   b | dir | name     the records of the inodes that have left this entry, or an entry with the same path
  *
  * A record is u32 snapshot; u64 oldest, dir, ino; u32 mode, uid, gid; and the text16 access ACL. */

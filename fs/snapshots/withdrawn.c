@@ -9,7 +9,7 @@
 #include "fs/accounts/account.h"
 #include "fs/snapshots/last_rights.h"
 
-enum { STEPS_MAX = 8 * FS_KEY_MAX };
+enum { STEPS_MAX = 8 * FS_KEY_MAX, RENAMED_MAX = 16 };
 
 struct judge {
     const struct fs *now, *past;
@@ -35,6 +35,8 @@ struct level {
 struct heirs {
     uint64_t same, namesake;
     bool has_left_path; /* The same inode no longer has the path that it has in the snapshot. */
+    uint64_t renamed[RENAMED_MAX]; /* the present directories that have had that path, and have left it again */
+    unsigned renamed_count;
 };
 
 static bool may_step(struct judge *j)
@@ -151,15 +153,31 @@ static bool can_be_reached(struct judge *j, uint64_t ino, struct heirs parents)
 
 /* ---- one path of the snapshot ---- */
 
+static void add_renamed(struct judge *j, struct heirs *heirs, uint64_t dir)
+{
+    struct fs_last_rights present;
+    for (unsigned i = 0; i < heirs->renamed_count; i++)
+        if (heirs->renamed[i] == dir) return;
+    if (heirs->renamed_count < RENAMED_MAX && find_present(j, dir, &present))
+        heirs->renamed[heirs->renamed_count++] = dir;
+}
+
 /* Judges the inodes that have had the name of `old` since the snapshot, and have lost it again. */
 static bool judge_former_namesakes(struct judge *j, const struct fs_attr *old, struct slice name, unsigned rights,
-                                   struct heirs parents)
+                                   struct heirs parents, struct heirs *heirs)
 {
     struct fs_last_rights heir;
+    for (unsigned i = 0; i < parents.renamed_count; i++) {
+        const uint64_t ino = fs_child(j->now, parents.renamed[i], name, NULL);
+        if (ino == old->ino || !find_present(j, ino, &heir) || (heir.attr.mode ^ old->mode) & S_IFMT) continue;
+        if (!may_step(j) || !permits(j, &heir, old, rights)) return false;
+        if (S_ISDIR(old->mode)) add_renamed(j, heirs, ino);
+    }
     for (struct reader in = fs__last_rights_at(j->fs, parents.same, name); fs__last_rights_next(&in, &heir);) {
         if (heir.snapshot < j->access->snapshot || heir.attr.ino == old->ino || (heir.attr.mode ^ old->mode) & S_IFMT)
             continue;
         if (!permits(j, &heir, old, rights) || !can_be_entered(j, heir.dir, parents)) return false;
+        if (S_ISDIR(old->mode)) add_renamed(j, heirs, heir.attr.ino);
     }
     return true;
 }
@@ -183,7 +201,8 @@ static bool judge_level(struct judge *j, uint64_t ino, struct slice name, struct
         heirs->namesake = heir.attr.ino;
     }
     const bool only_itself = j->is_owner || has_stayed;
-    if (!j->is_owner && heirs->has_left_path && !judge_former_namesakes(j, &old, name, rights, parents)) return false;
+    if (!j->is_owner && heirs->has_left_path && !judge_former_namesakes(j, &old, name, rights, parents, heirs))
+        return false;
     if (find_present(j, ino, &heir))
         return permits(j, &heir, &old, rights) && (only_itself || can_be_reached(j, ino, parents));
     if (!fs__last_rights_of(j->fs, ino, &heir)) return true;

@@ -318,6 +318,80 @@ static void test_a_namesake_in_a_restored_directory_outlasts_itself(void **state
     EXPECT_CLOSED(first, "a/f");
 }
 
+static void test_a_restored_directory_counts_after_it_is_renamed(void **state)
+{
+    make_dir("a", OPEN);
+    make_dir("a/sub", OPEN);
+    for (const char *const *path = (const char *[]){"a/f", "a/later", "a/open", "a/sub/f", NULL}; *path; path++)
+        make_file(*path, OPEN);
+    const uint32_t first = copy();
+    move("a", "aside");
+    make_dir("a", OPEN);
+    make_dir("a/sub", OPEN);
+    make_file("a/f", PRIVATE);
+    make_file("a/sub/f", PRIVATE);
+    make_file("a/later", OPEN);
+    make_file("a/open", OPEN);
+    move("a", "b");
+    make_dir("a", OPEN);
+    make_dir("a/sub", OPEN);
+    move("a", "c");
+    set_mode("b/later", PRIVATE);
+    for (unsigned round = 0; round < 2; round++) {
+        EXPECT_CLOSED(first, "a/f");
+        EXPECT_CLOSED(first, "a/later");
+        EXPECT_CLOSED(first, "a/sub/f");
+        EXPECT_OPEN(first, "a/open");
+        for (const char *const *path = (const char *[]){"b/f", "b/later", "b/open", "b/sub/f", "b/sub", "b", NULL};
+             !round && *path; path++)
+            drop(*path);
+    }
+}
+
+static void test_many_renamed_directories_close_nothing(void **state)
+{
+    char name[sizeof "release-4294967295"];
+    const uint32_t first = copy_of_small_tree();
+    for (unsigned i = 0; i < 1000; i++) {
+        snprintf(name, sizeof name, "release-%u", i);
+        move("a", name);
+        make_dir("a", OPEN);
+    }
+    EXPECT_OPEN(first, "a/f");
+    make_file("a/f", PRIVATE);
+    move("a", "last");
+    EXPECT_CLOSED(first, "a/f");
+}
+
+static void test_a_standby_follows_the_namesakes_of_snapshots_that_the_source_lacks(void **state)
+{
+    make_file("h", OPEN);
+    const uint32_t first = copy_of_small_tree();
+    save("g", OPEN);
+    save("h", OPEN);
+    drop("a/f");
+    drop("a");
+    make_dir("a", OPEN);
+    make_file("a/f", PRIVATE);
+    make_dir("p", PRIVATE);
+    make_dir("q", OPEN);
+    const uint32_t second = copy();
+    forget(&source, first);
+    move("g", "p/g");
+    move("h", "q/h");
+    move("a", "b");
+    EXPECT_CLOSED(first, "g");
+    EXPECT_CLOSED(first, "a/f");
+    EXPECT_OPEN(first, "h");
+    for (uint32_t id = second; id < origin; id++) {
+        forget(&source, id);
+        forget(&standby, id);
+    }
+    for (const char *const *path = (const char *[]){"p/g", "p", "b/f", "b", NULL}; *path; path++) drop(*path);
+    EXPECT_CLOSED(first, "g");
+    EXPECT_CLOSED(first, "a/f");
+}
+
 static void test_a_standby_keeps_the_rights_for_snapshots_that_the_source_lacks(void **state)
 {
     make_file("h", OPEN);
@@ -510,6 +584,9 @@ int main(void)
         TEST(a_namesake_outlasts_itself),
         TEST(a_file_that_returns_to_its_name_is_open_again),
         TEST(a_namesake_in_a_restored_directory_outlasts_itself),
+        TEST(a_restored_directory_counts_after_it_is_renamed),
+        TEST(many_renamed_directories_close_nothing),
+        TEST(a_standby_follows_the_namesakes_of_snapshots_that_the_source_lacks),
         TEST(a_standby_keeps_the_rights_for_snapshots_that_the_source_lacks),
         TEST(a_file_stays_closed_while_its_deletion_is_transferred),
         TEST(what_was_never_closed_stays_open_and_costs_nothing),
