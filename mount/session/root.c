@@ -35,7 +35,7 @@ bool mount_route_next(struct mount_route *route, uint64_t directory, struct kv_o
 
 bool mount_route_fall_back(struct mount_route *route, int status, struct kv_op *out)
 {
-    if (!route->snapshot || route->entrance || (status != -ENODEV && status != -EOPNOTSUPP)) return false;
+    if (!route->snapshot || route->entrance || status != -ENODEV) return false;
     check(route->rest);
     route->entrance = route->rest;
     return mount_route_next(route, FS_ROOT_INO, out);
