@@ -121,7 +121,9 @@ int kv_list(struct cli_client *c, const struct kv_args *a, int argc, char **argv
         if (op.len == 0) op.len = 1;    /* --limit 0: only the revision */
         int status = cli_call(c, &op, a->timeout_ms, &reply, &page);
         if (status < 0) {
-            result = kv_explain(slice_str(prefix), status, false);
+            result = status == -EXDEV
+                         ? fail(EXIT_FAILED, "%s is in a snapshot; list its files through a mount, as with `find`", prefix)
+                         : kv_explain(slice_str(prefix), status, false);
             break;
         }
         if (!begun) print_begin(a, reply.index);

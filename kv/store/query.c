@@ -3,6 +3,7 @@
 #include "kv/store/query.h"
 #include "base/locality.h"
 #include "fs/data/edits.h"
+#include "kv/path.h"
 #include "kv/store/locks/exclusive.h"
 #include "kv/store/locks/locks.h"
 #include "kv/store/space/at_risk.h"
@@ -127,8 +128,21 @@ static bool emit_key(void *ctx, struct slice key, const struct fs_attr *attr)
     return false;
 }
 
+static bool leads_into_snapshot(const struct kv__store *st, struct slice prefix)
+{
+    for (struct slice rest = prefix; rest.n;) {
+        if (!slice_eq(kv_path_next(&rest), slice_str(KV_SNAPSHOTS_NAME)) || !rest.n) continue;
+        struct slice below = rest;
+        const struct slice name = kv_path_next(&below), key = slice_of(prefix.p, prefix.n - rest.n + name.n);
+        if (kv__named_walk(st, key, &(struct fs_attr){0}) == 0) return true;
+    }
+    return false;
+}
+
+/* Only a standby lists the keys of a snapshot. An empty listing would claim that it has none. */
 static int list(const struct kv__store *st, const struct kv_op *op, struct kv__result *res)
 {
+    if (leads_into_snapshot(st, op->name)) return -EXDEV;
     struct page page = {.out = &res->data,
                         .bytes_max = KV_PAGE_MAX,
                         .rows_left = op->len ? op->len : KV_LIST_DEFAULT,

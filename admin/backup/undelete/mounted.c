@@ -44,7 +44,7 @@ static int examine(const struct mounted_versions *all, struct mounted_version *v
     }
     if (!err && (lstat(path, st) || (!S_ISLNK(st->st_mode) && eaccess(path, R_OK)))) err = -errno;
     free(path);
-    return err;
+    return err == -ENODATA ? -ENOENT : err; /* The snapshot omits the volume. */
 }
 
 /* Appends "/NAME" to the path of a directory in a snapshot, if one of its entries is that inode. */

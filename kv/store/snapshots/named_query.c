@@ -14,7 +14,8 @@
 #include "kv/store/snapshots/volume_snapshots.h"
 #include "kv/store/standbys/standby.h"
 
-#define LIST_MODE (S_IFDIR | 0555)
+#define LIST_MODE      (S_IFDIR | 0555)
+#define NAME_STEPS_MAX 8192U /* A longer search for an omitted volume counts as a match. */
 
 static bool scans_named(const struct kv_op *op)
 {
@@ -173,7 +174,9 @@ static int walk_in_snapshot(const struct fs *fs, uint64_t dir, struct slice rest
         return -ENOENT;
     fs_view_open(&view, fs, &snapshot, NULL);
     const struct fs past = {.map = view.map};
-    int err = fs_follow_directory(fs, &past, dir, out) ? fs_walk_from(&past, out->ino, rest, out) : -ENOENT;
+    const bool has_directory = fs_follow_directory(fs, &past, dir, out);
+    int err = has_directory ? fs_walk_from(&past, out->ino, rest, out) : -ENOENT;
+    if (has_directory && err == -ENOENT && fs_snapshot_omits(fs->map, snapshot.id, out->ino)) err = -ENODATA;
     if (!err && volume && !fs_volume_owns(fs, volume, fs_volume_of(&past, out->ino))) err = -ENOENT;
     fs_view_close(&view);
     if (!err) out->ino |= fs_snapshot_tag(snapshot.id);
@@ -234,29 +237,70 @@ static int query_withdrawn(const struct kv__store *st, const struct fs *past, ui
     return err;
 }
 
-/* A snapshot cannot find a path by its inode, so a volume that has been moved or deleted may have any keys. */
+struct name_search {
+    struct slice prefix;
+    uint64_t ino;
+    unsigned steps;
+    bool may_match;
+};
+
+static bool try_name(void *search, struct slice name, const struct fs_attr *entry)
+{
+    struct name_search *s = search;
+    if (!slice_starts_with(name, s->prefix)) return false;
+    s->may_match = entry->ino == s->ino || ++s->steps > NAME_STEPS_MAX;
+    return !s->may_match;
+}
+
+/* Returns whether the keys with this prefix can overlap a volume. A snapshot cannot find a name by its inode, so this
+ * climbs from the volume to the last directory of the prefix, and searches that. */
+static bool overlaps(const struct fs *tree, uint64_t volume, struct slice prefix, struct name_search *s)
+{
+    uint64_t dir = FS_ROOT_INO;
+    for (const uint8_t *slash; dir && prefix.n && (slash = memchr(prefix.p, '/', prefix.n));) {
+        const size_t length = (size_t)(slash - prefix.p);
+        dir = fs_child(tree, dir, slice_of(prefix.p, length), NULL);
+        if (dir == volume) return true;
+        prefix = slice_after(prefix, length + 1);
+    }
+    *s = (struct name_search){.prefix = prefix, .ino = volume, .steps = s->steps};
+    for (uint64_t parent; (parent = fs_child(tree, s->ino, slice_str(".."), NULL)) != dir; s->ino = parent) {
+        if (parent <= FS_ROOT_INO) return false;
+        if (++s->steps > NAME_STEPS_MAX) return true;
+    }
+    if (!dir || !prefix.n) return dir != 0;
+    if (fs_child(tree, dir, prefix, NULL) == s->ino) return true;
+    fs_entries(tree, dir, prefix, try_name, s);
+    return s->may_match;
+}
+
+/* The volume's present path is the quicker way, if the snapshot has it there too. */
 static bool lacks_keys(const struct fs *fs, const struct fs *tree, uint32_t snapshot, struct slice prefix)
 {
+    struct name_search search = {0};
     struct buf key = {0};
     struct fs_attr root;
     bool lacks = false;
     for (uint64_t id = 0; !lacks && (id = fs_omitted_next(fs->map, snapshot, id)); buf_clear(&key)) {
-        lacks = fs_volume_key(fs, id, &key) || fs_walk(tree, buf_slice(&key), &root) || root.ino != id;
+        const bool has_moved = fs_volume_key(fs, id, &key) || fs_walk(tree, buf_slice(&key), &root) || root.ino != id;
         put_u8(&key, '/');
-        lacks |= slice_starts_with(buf_slice(&key), prefix) || slice_starts_with(prefix, buf_slice(&key));
+        lacks = has_moved ? overlaps(tree, id, prefix, &search)
+                          : slice_starts_with(buf_slice(&key), prefix) || slice_starts_with(prefix, buf_slice(&key));
     }
     buf_free(&key);
     return lacks;
 }
 
-/* The listing of an omitted volume fails, because programs would take an empty one for the truth. */
+/* Listings and lookups in an omitted volume fail with ENODATA, because programs would take its files for deleted. */
 static int query_tree(const struct kv__store *st, const struct fs *tree, uint32_t snapshot, const struct kv_op *op,
                       struct kv__result *res)
 {
     if (op->code == KV_WITHDRAWN) return query_withdrawn(st, tree, snapshot, op, res);
-    if (op->code == KV_READDIR && fs_snapshot_omits(st->map, snapshot, fs_untagged(op->ino))) return -ENODATA;
+    const bool is_omitted = fs_snapshot_omits(st->map, snapshot, fs_untagged(op->ino));
+    if (op->code == KV_READDIR && is_omitted) return -ENODATA;
     if (op->code == KV_LIST && lacks_keys(&st->fs, tree, snapshot, op->name)) return -ENODATA;
-    return scans_named(op) ? kv__tree_query(st, tree, op, res) : query_inode(st, tree, op, res);
+    const int err = scans_named(op) ? kv__tree_query(st, tree, op, res) : query_inode(st, tree, op, res);
+    return op->code == KV_LOOKUP && is_omitted && err == -ENOENT ? -ENODATA : err;
 }
 
 int kv__named_query(const struct kv__store *st, const struct kv_op *op, struct kv__result *res)

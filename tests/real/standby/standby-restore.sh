@@ -54,9 +54,15 @@ copy home vault
 expect 1 "Permission denied" setpriv --reuid 1234 --regid 1234 --clear-groups cat "$old/secret"
 expect 0 good setpriv --reuid 1234 --regid 1234 --clear-groups cat "$old/public"
 scheduled=$(find "$V/mnt/" -maxdepth 1 -name 'every-*' | sort | tail -1)
-for prefix in "" d db/t; do expect 1 "omits a volume" on vault kv list "$scheduled/$prefix"; done
-expect 0 notes.txt on vault kv list "$scheduled/home/"
-expect 0 db/table on vault kv list "$V/mnt/latest/db/"
+for name in db renamed; do
+    for prefix in "" d db db/t; do expect 1 "omits a volume" on vault kv list "$scheduled/$prefix"; done
+    for prefix in h home/; do expect 0 notes.txt on vault kv list "$scheduled/$prefix"; done
+    expect 0 $name/table on vault kv list "$V/mnt/latest/$name/"
+    [ $name = renamed ] && break
+    on vault snapshot schedule --off
+    mv home/mnt/{db,renamed}
+    copy home vault
+done
 
 say "a deleted base is hidden, and its name is free"
 on home snapshot create nightly

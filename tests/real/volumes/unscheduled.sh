@@ -55,11 +55,16 @@ for old in "$M/.snapshots/$daily" view; do
     expect 2 'No data available' tar -cf night.tar -C "$old" .
     expect 23 'No data available' rsync -a --delete "$old/db/" "$M/db/"
     expect 23 'No data available' rsync -a --delete --exclude /cache "$old/" "$M/"
+    expect 23 'No data available' rsync -a --delete-missing-args "$old/db/table" "$M/db/"
     expect 0 '^first$' cat "$M/db/table"
     tar -cf night.tar -C "$old" --exclude ./db .
     expect 0 '^$' ls "$old/cache"
 done
 umount view
+expect 1 'omits a volume' q kv get "$M/.snapshots/$daily/db/table"
+expect 4 'no such key' q kv get "$M/.snapshots/$daily/app/missing"
+for prefix in "$daily/db/" manual manual/app/; do expect 1 'is in a snapshot' q kv list "$M/.snapshots/$prefix"; done
+expect 0 app/page find "$M/.snapshots/manual/app/"
 install "$QFS" program
 chmod a+rx "$WORK" "$WORK/.."
 install -d -o 2001 "$M/ann"
@@ -92,6 +97,8 @@ own_undelete() { ann /proc/self/fd/9 undelete "$@" 9<"$QFS"; }
 rm "$M/db/table"
 expect 0 "from the snapshot 'owned'" own_undelete "$M/db"
 expect 0 '^first$' cat "$M/db/table"
+rm "$M/db/table"
+expect 0 "from the snapshot 'owned'" own_undelete "$M/db/table"
 expect 7 "copy' is empty, because" own_undelete --from "$every" --to "$M/copy" "$M/db"
 touch "$M/copy/newer"
 expect 7 "copy' stays as it is, because" own_undelete --from "$every" --to "$M/copy" "$M/db"

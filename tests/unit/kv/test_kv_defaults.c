@@ -7,6 +7,7 @@
 #include "fs/snapshots/omitted.h"
 #include "kv/lock/table.h"
 #include "kv/store/query.h"
+#include "kv/store/snapshots/named.h"
 
 enum { OWNER = 1000, STRANGER = 1001 };
 
@@ -201,6 +202,37 @@ static void test_an_omitted_volume_has_attributes_but_no_listing(void **state)
     assert_int_equal(ask(st, (struct kv_op){.code = KV_READDIR, .ino = volume}), -ENODATA);
     assert_int_equal(ask(st, (struct kv_op){.code = KV_GETATTR, .ino = volume}), 0);
     assert_int_equal(ask(st, (struct kv_op){.code = KV_READDIR, .ino = root}), 0);
+    assert_int_equal(ask(st, (struct kv_op){.code = KV_LOOKUP, .ino = volume, .name = slice_str("table")}), -ENODATA);
+    assert_int_equal(ask(st, (struct kv_op){.code = KV_LOOKUP, .ino = volume, .name = slice_str("..")}), 0);
+    assert_int_equal(ask(st, (struct kv_op){.code = KV_LOOKUP, .ino = root, .name = slice_str("table")}), -ENOENT);
+    kv__store_free(st);
+}
+
+static void test_a_renamed_volume_hides_only_the_prefixes_that_it_had(void **state)
+{
+    static const char *const lacking[] = {"", "s", "srv", "srv/", "srv/d", "srv/db", "srv/db/", "srv/db/a/b"};
+    static const char *const whole[] = {"h", "home/", "new", "srv/da", "srv/dbs", "srv/data/", "srv/x/y", "x/"};
+    struct kv__store *st = kv__store_new(&(struct kv__store_cb){0});
+    struct fs_snapshot snapshot = {.name = slice_str("s")};
+    const struct fs_ctx ctx = {0};
+    struct fs_attr srv, db;
+    kv__store_set_level(st, LEVEL_NEWEST);
+    assert_int_equal(fs_mknod(&st->fs, &ctx, FS_ROOT_INO, slice_str("srv"), S_IFDIR, 0, (struct slice){0}, &srv), 0);
+    assert_int_equal(fs_mknod(&st->fs, &ctx, srv.ino, slice_str("data"), S_IFDIR, 0, (struct slice){0}, NULL), 0);
+    assert_int_equal(fs_volume_create(&st->fs, &ctx, srv.ino, slice_str("db"), &(struct fs_volume){0}, &db), 0);
+    assert_int_equal(fs_volume_set_unscheduled(&st->fs, db.ino, true), 0);
+    assert_int_equal(fs_snapshot_create(&st->fs, &snapshot), 0);
+    fs_snapshot_omit_unscheduled(&st->fs);
+    assert_int_equal(fs_rename(&st->fs, &ctx, srv.ino, slice_str("db"), FS_ROOT_INO, slice_str("new"), 0, false), 0);
+    struct kv_op op = {.code = KV_LIST, .ino = FS_ROOT_INO | fs_snapshot_tag(snapshot.id)};
+    struct kv__result result = {0};
+    for (size_t i = 0; i < sizeof whole / sizeof *whole; i++) {
+        op.name = slice_str(lacking[i]);
+        assert_int_equal(kv__named_query(st, &op, &result), -ENODATA);
+        op.name = slice_str(whole[i]);
+        assert_int_equal(kv__named_query(st, &op, &result), 0);
+    }
+    kv__result_free(&result);
     kv__store_free(st);
 }
 
@@ -217,6 +249,7 @@ int main(void)
         TEST(a_move_into_a_private_directory_closes_a_file),
         TEST(a_name_that_was_always_closed_opens_nothing),
         TEST(an_omitted_volume_has_attributes_but_no_listing),
+        TEST(a_renamed_volume_hides_only_the_prefixes_that_it_had),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
