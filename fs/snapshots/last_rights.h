@@ -2,8 +2,8 @@
  *
  * Present permissions also close the snapshots (withdrawn.h). These records stand in for them once the inode is gone,
  * or has left a name that a snapshot has for another inode. A record is kept only if the inode's permissions or its
- * directory differ from those in a snapshot, or if it is a renamed directory. It goes with the last snapshot that it can
- * apply to.
+ * directory differ from those in a snapshot, or if it is a renamed directory. It goes with the last snapshot that it
+ * can apply to.
  *
  * The records are saved rows (history.h) of a kind that no view shows. Each key has one row, with the id of the newest
  * snapshot at its last change.

@@ -34,7 +34,7 @@ struct level {
 /* The inodes that stand for a level. The first may be gone, and the second is 0 if there is none. */
 struct heirs {
     uint64_t same, namesake;
-    bool has_left_path; /* The same inode no longer has the path that it has in the snapshot. */
+    bool has_left_path;            /* The same inode no longer has the path that it has in the snapshot. */
     uint64_t renamed[RENAMED_MAX]; /* the present directories that have had that path, and have left it again */
     unsigned renamed_count;
 };
