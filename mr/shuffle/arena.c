@@ -9,21 +9,38 @@
 #define SMALL_BLOCK (MIB)
 #define HUGE_PAGE   (2 * MIB)
 #define KEPT_MAX    32U
+#define SPACE_SHARE 8U /* A task has several tables, and needs other memory too. */
 
 /* Clearing a new page costs more than filling it. */
 static void *kept[KEPT_MAX];
 static size_t kept_n;
 
+static void *map_pages(size_t bytes)
+{
+    return mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+}
+
 /* With small pages, each access to a large table costs a walk of the page tables. */
 void *mr__pages_new(size_t bytes)
 {
-    void *pages = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+    void *pages = map_pages(bytes);
     fatal_unless(pages != MAP_FAILED, "map memory");
     (void)madvise(pages, bytes, MADV_HUGEPAGE);
     return pages;
 }
 
 void mr__pages_free(void *pages, size_t bytes) { check(!pages || munmap(pages, bytes) == 0); }
+
+size_t mr__pages_affordable(size_t bytes)
+{
+    for (; bytes > MIB; bytes /= 2) {
+        void *trial = map_pages(SPACE_SHARE * bytes);
+        if (trial == MAP_FAILED) continue;
+        mr__pages_free(trial, SPACE_SHARE * bytes);
+        break;
+    }
+    return bytes;
+}
 
 void mr__arena_grow(struct arena *a, size_t least)
 {
