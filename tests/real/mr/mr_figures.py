@@ -8,7 +8,7 @@ import unittest
 from pathlib import Path
 
 from deadlines import scaled
-from mr_case import JobCase, counters, failpoint, parts, tool, write
+from mr_case import QFS, JobCase, counters, failpoint, parts, tool, write
 
 CSV = ("--input-format=csv", "--header")
 PADDING = "9,9,9,9\n" * 20  # The rows near the end of a file take another path.
@@ -40,6 +40,24 @@ class Distinct(JobCase):
         for how, *more in ("--workers=2", "--memory=8400001", "--reducers=3"), ("--workers=2",):
             result = self.job("--by=1", "--compute=distinct:2", *more, how=how)
             self.assertEqual(sorted(result.decode().splitlines()), sorted(f"{t}\t{n}" for t, n in counts.items()))
+
+
+class Tables(JobCase):
+    def test_the_combiner_distinct_keeps_many_values_once(self):
+        pairs = "".join(f"k\t{n}\n" for n in range(70000))
+        write("in", pairs * 2)
+        result = self.job("--map=identity", "--combine=distinct", "--reduce=cat")
+        self.assertEqual(result.count(b"\n"), 70000)
+        self.assertTrue(result == pairs.encode())
+
+    def test_a_small_job_does_not_need_address_space_for_all_its_memory(self):
+        limited = "prlimit", f"--as={1 << 30}", QFS
+        if subprocess.run([*limited, "--version"], capture_output=True, check=False).returncode:
+            self.skipTest("a sanitizer needs more address space")
+        write("in", "a\t1\na\t1e9\n")
+        tool(*limited, "mr", "run", "--input=in", "--output=out", "--local", "--memory=4G", "--by=1",
+             "--compute=sum:2,distinct:2")
+        self.assertEqual(parts(), b"a\t1000000001\t2\n")
 
 
 class Ranking(JobCase):
@@ -124,10 +142,15 @@ class Brief(JobCase):
         return subprocess.run(command, env=dict(environment, QFS_MR_BRIEF=str(milliseconds)), check=False,
                               stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, timeout=scaled(60)).returncode
 
+    def assert_no_broken_link(self):
+        """Such a link would make grep -R and cp -L fail."""
+        self.assertEqual([path for path in Path().glob(".out.mr-*/*") if not path.exists()], [])
+
     def test_a_published_output_is_confirmed(self):
         write("in", "a b a\n")
         self.assertEqual(self.brief(*self.JOB), 0)
         self.assertEqual(list(Path().glob(".out.mr-*/epoch-0")), [])
+        self.assert_no_broken_link()
         self.assertRegex(self.mr("status", "out"), r"done +/.*/out")
         self.assertIn("is done; its output is", self.mr("run", "--resume=out"))
         self.assertEqual(parts(), b"a\t2\nb\t1\n")
@@ -158,8 +181,12 @@ class Brief(JobCase):
                                env=dict(environment, QFS_MR_BRIEF="600000"))
         self.addCleanup(job.kill)
         tool("timeout", str(scaled(60)), "sh", "-c",
-             "until test -e stopped; do sleep 0.05; done; mkdir out; rm stopped")
+             "until test -e stopped; do sleep 0.05; done; mkdir out; sleep 0.05; rm stopped")
+        blocked_ns = os.stat("out").st_mtime_ns
         self.assertRegex(job.communicate(timeout=scaled(60))[1], "(?s)created by something else.*--resume")
+        self.assert_no_broken_link()
+        (description,) = Path().glob(".out.mr-*/job")
+        self.assertLessEqual(description.stat().st_mtime_ns, blocked_ns, "it has the time at which the job began")
         os.rmdir("out")
         self.assertIn("1 of 1 reduce tasks are done", self.mr("run", "--resume=out"))
         self.assertEqual(parts(), b"a\t1\n")
