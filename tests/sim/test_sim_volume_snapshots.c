@@ -224,6 +224,7 @@ static void a_full_disk_deletes_only_the_snapshots_of_the_cluster(void **state)
 {
     int status;
     rig_start(&rig, false, 64ULL * MIB);
+    assert_int_equal(run((struct kv_op){.code = KV_WHEN_FULL_SET, .mode = KV_WHEN_FULL_DELETE}), 0);
     const uint64_t db = make_volume("db"), table = make_large(db, "table"), film = make_large(FS_ROOT_INO, "film");
     assert_int_equal(schedule(0, (struct kv_schedule){.keep[KV_SNAPSHOT_DAILY] = 1}), 0);
     sim_sleep(rig.cluster, 1500);
