@@ -114,6 +114,21 @@ static void it_recalls_only_the_leases_of_its_volume(void **state)
     assert_int_equal(rig.b.took_ns, 0);
 }
 
+static void a_name_that_the_cluster_has_too_is_refused(void **state)
+{
+    const struct kv_op find = {.code = KV_VSNAP_FIND, .name = slice_str("db"), .name2 = slice_str("s")};
+    rig_start(&rig, false, 64ULL * MIB);
+    const uint64_t db = make_volume("db");
+    const uint32_t id = take(db, "s");
+    assert_int_equal(run(find), 0);
+    assert_int_equal(rig.kv.reply.attr.ino, db | fs_snapshot_tag(id));
+    assert_int_equal(run((struct kv_op){.code = KV_SNAPSHOT_PREPARE}), 0);
+    assert_int_equal(run((struct kv_op){.code = KV_SNAPSHOT_CREATE, .name = slice_str("s")}), 0);
+    assert_int_equal(run(find), -ENOTUNIQ);
+    assert_int_equal(run((struct kv_op){.code = KV_SNAPSHOT_DELETE, .name = slice_str("s")}), 0);
+    assert_int_equal(run(find), 0);
+}
+
 static void nothing_lists_the_directories_above_it(void **state)
 {
     rig_start(&rig, false, 64ULL * MIB);
@@ -286,6 +301,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(it_recalls_only_the_leases_of_its_volume, finish),
+        cmocka_unit_test_teardown(a_name_that_the_cluster_has_too_is_refused, finish),
         cmocka_unit_test_teardown(nothing_lists_the_directories_above_it, finish),
         cmocka_unit_test_teardown(a_held_one_outlives_its_schedule, finish),
         cmocka_unit_test_teardown(an_unfinished_volume_gets_no_scheduled_one, finish),
