@@ -2,7 +2,7 @@
 """run.py [--quick | --check] [--seconds N] [NAME...] - the bug museum: builds mutants of the production code, each with one bug that
 other systems really had, and shows which test catches it.
 
-A mutant is tests/mutants/NAME.patch: a line that tells the bug, a line 'Caught by: PROGRAM [SEEDS][, ...]' (tests as meson
+A mutant is NAME.patch in tests/mutants or below: a line that tells the bug, a line 'Caught by: PROGRAM [SEEDS][, ...]' (tests as meson
 names them, in the order in which they are tried), perhaps 'Quick: yes' and 'Only: NAME' (the test or story to run, as in
 QFS_ONLY) and 'Before Linux: 7.3' (later kernels hide the bug, so it is skipped there), then a unified diff. It is applied to a
 copy of the source tree in build-mutants/, which is built there as far as the programs need it, and taken back afterwards. A
@@ -16,7 +16,7 @@ Caught is a mutant only if a program ends with the words of a check, an assertio
 --check: only checks that all patches apply to the checkout, and builds nothing.
 --quick: only mutants marked so, and not the tree as it is. NAME: only mutants whose name contains one of the words. Exit code 0: all were caught, and
 nothing else was."""
-import json, os, re, resource, shutil, signal, subprocess, sys, time
+import glob, json, os, re, resource, shutil, signal, subprocess, sys, time
 
 TOP = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 HERE = os.path.join(TOP, "tests", "mutants")
@@ -233,7 +233,10 @@ def main():
         limit = int(args[at + 1])
         del args[at:at + 2]
     wanted = [a for a in args if not a.startswith("--")]
-    mutants = [Mutant(os.path.join(HERE, n)) for n in sorted(os.listdir(HERE)) if n.endswith(".patch")]
+    mutants = [Mutant(path) for path in sorted(glob.glob(f"{glob.escape(HERE)}/**/*.patch", recursive=True))]
+    names = [m.name for m in mutants]
+    if twice := sorted({name for name in names if names.count(name) > 1}):
+        die(f"two patches have the same name: {', '.join(twice)}")
     every = mutants
     mutants = [m for m in mutants if (m.quick or not quick) and (not wanted or any(w in m.name for w in wanted))]
     if not mutants:

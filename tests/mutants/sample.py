@@ -67,7 +67,7 @@ def main() -> int:
     parser.add_argument("--seed", metavar="S", type=int, required=True)
     parser.add_argument("--jobs", metavar="N", type=int, default=len(os.sched_getaffinity(0)))
     args = parser.parse_args()
-    patches = sorted(Path(mutants.HERE).glob("*.patch"))
+    patches = sorted(Path(mutants.HERE).rglob("*.patch"), key=lambda path: path.name)
     if not 1 <= args.sample <= len(patches):
         parser.error(f"--sample must be between 1 and {len(patches)}")
     mutants.sync_tree()

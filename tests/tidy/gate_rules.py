@@ -62,7 +62,7 @@ class Coverage(unittest.TestCase):
 
     def test_no_mutant_relies_on_a_test_that_is_left_out(self):
         names = {name.partition("/")[2] for name in gate_programs()}
-        for patch in Path(TOP, "tests/mutants").glob("*.patch"):
+        for patch in Path(TOP, "tests/mutants").rglob("*.patch"):
             catchers = re.search("^Caught by: (.*)", patch.read_text(), re.M)[1]
             self.assertLessEqual({catcher.split()[0] for catcher in catchers.split(",")}, names, patch.name)
 
