@@ -40,8 +40,10 @@ quorumfs-backup - write and load archives
 
 *--skip-damaged*
 	Leave out the files that have lost data, list them on stderr, and exit with 7 if there are any. All data is read
-	twice. With *--snapshot*, the ctime of those files is updated, so that the next increment tries them again. If
-	the command warns that it cannot do so, make a full backup when the data returns.
+	twice.
+
+	With *--snapshot*, the command updates the ctime of those files, so that the next increment tries them again.
+	If it cannot, it warns. In that case, make a full backup once the files are readable again.
 
 	*backup --verify* and *restore* also exit with 7 for such an archive. If an increment lacks a file, *restore*
 	keeps the version from the earlier archives, under the file's newer name.
@@ -86,12 +88,19 @@ A killed backup may leave a file .quorumfs-\*.partial, which you can delete.
 later member replaces the earlier, as in tar.
 
 Volumes get the limits, options and schedules that they had when the backup ran, even with *--snapshot*. That needs the
-role *admin*. A target that is a volume keeps its settings, and gets those that it lacks. If a volume or a setting would
-be lost, as inside another volume, the command changes nothing and fails. From a pipe, it stops at that volume.
+role *admin*. A target that is a volume keeps its settings, and gets those that it lacks.
 
-Unlike *restore*, GNU tar ignores *chattr* flags, leaves spaces and non-ASCII bytes in attribute names escaped as
-*%XX*, and can be up to 2 s off for times before 1970. Without *--acls*, a file with an ACL gets the permissions of
-its owning group in place of the mask.
+The command fails if it cannot restore a volume or one of its settings. For example, volumes do not nest, so it cannot
+restore one into another. With a regular file, it then changes nothing. With a pipe, it stops when it reaches that
+volume.
+
+GNU tar differs from *restore* in these ways:
+
+- It ignores *chattr* flags.
+- It leaves spaces and non-ASCII bytes in the names of attributes escaped as *%XX*.
+- It can be up to 2 s off for times before 1970.
+- Without *--acls*, a file with an ACL gets the permissions of its owning group as its group bits, instead of the ACL's
+  mask.
 
 # EXAMPLES
 

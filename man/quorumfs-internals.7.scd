@@ -51,7 +51,9 @@ A bad sector costs its page of 4 KiB, and only if no other member has that data.
 everything else while its data moves away.
 
 If a node's other data disks cannot take the data of a faulty one, it uses *--data*, but leaves half of that
-filesystem free. Some data may exist only on the faulty disk. A read of it fails with EIO if it goes to that node, and
+filesystem free.
+
+Some data may exist only on the faulty disk. A read of it fails with EIO if it goes to that node, and
 waits if it goes to another. While there is such data, the member cannot be removed without *--force*.
 
 An idle data disk gets no requests, so it can spin down. A disk that dies meanwhile is noticed at its next use

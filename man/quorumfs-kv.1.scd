@@ -52,7 +52,9 @@ locked the file still manages its locks.
 *kv watch* _PREFIX_ [*--exact*] [*--limit* _N_] [*--grace* _TIME_] -- _COMMAND_ [_ARGUMENT_...]
 	Run _COMMAND_ at the start and after changes, without a shell and with empty input. A failed run is reported, and
 	the watch continues. *--limit* ends it after _N_ runs, with code 1 if the last one failed. Give '' as _PREFIX_ to
-	watch all keys. After the command has ended, the watch waits for its background processes, for at most *--grace*
+	watch all keys.
+
+	After the command has ended, the watch waits for its background processes, for at most *--grace*
 	(30s). If the watch gets a signal, it passes it to all processes of the current run, and ends those that remain
 	after *--grace*.
 

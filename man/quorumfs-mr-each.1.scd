@@ -106,9 +106,10 @@ workers.
 
 *--update* runs the files that are new, have failed or lack a result, and those whose size, mtime or
 contents have changed. The contents of a file above 256 MiB are not compared. Such a file runs again if its ctime or inode
-number has changed. All files run again if you change the
-command, a script that it names, a *--set* or a *--file*. After such a change, repeat the command line instead of using
-*--resume*.
+number has changed.
+
+All files run again if you change the command, a script that it names, a *--set* or a *--file*. After such a change,
+repeat the command line instead of using *--resume*.
 
 When all commands have ended, each result replaces its predecessor atomically. It gets the predecessor's permissions,
 unless the command has made the new file more private or has made it executable. A skipped input keeps its earlier

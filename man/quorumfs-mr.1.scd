@@ -15,8 +15,10 @@ quorumfs-mr - run MapReduce jobs on files
 # DESCRIPTION
 
 A _PROGRAM_ is a shell command that reads and writes lines of the form "key TAB value", a shared object, or one of
-the built-in applications of MAPREDUCE.md. For summary, count, min, max and mean, a program of that name in PATH or
-in a *--file* has precedence, unless you write the name as in *builtin:count*. Build a shared object against mr.h:
+the built-in applications of MAPREDUCE.md. If PATH or a *--file* has a program named summary, count, min, max or mean,
+that program is used instead of the built-in one. Write *builtin:count* to select the built-in one.
+
+Build a shared object against mr.h:
 
 ```
 cc -shared -fPIC $(pkg-config --cflags quorumfs) -o app.so app.c
@@ -113,8 +115,8 @@ or trouble that the job has overcome.
 # RESOURCE OPTIONS
 
 *--workers* _N_
-	The number of local workers. The default is one for each processor that the job may use, or none with the next
-	two options. Workers add 5 to their nice value.
+	The number of local workers. The default is one for each processor that the job may use. With *--hosts* or
+	*--launcher*, it is none. Workers add 5 to their nice value.
 
 *--hosts* _HOST_[:_N_],...
 	Start _N_ workers on each host through ssh, by default one for each processor. The name *cluster*
@@ -141,8 +143,8 @@ or trouble that the job has overcome.
 	The memory that a task uses before it spills to disk. The default is 256M.
 
 *--split-size* _SIZE_|*auto*
-	The input size of a map task. The default is 16M, which built-in mappers adapt if that cannot change the result.
-	*auto* keeps all workers busy with any mapper.
+	The input size of a map task. The default is 16M. A built-in mapper may use another size if that cannot change the
+	result. With *auto*, the job chooses sizes that keep all workers busy, also for your own mapper.
 
 *--fit-workers* _N_
 	Plan the tasks for _N_ workers. The default is the number that the job starts, and 16 for *--launcher*
@@ -156,15 +158,15 @@ or trouble that the job has overcome.
 	again when its worker is slow or lost.
 
 *--backup-attempts*
-	Give a slow command a second attempt beside the first, although the job has no reducer or only one. Use it only if
-	the command writes nowhere but to stdout, TMPDIR and {out}.
+	Allow a second attempt beside a slow one for commands that get none by default. Those are the commands of a job
+	without reducers, and a sole reducer. Use it only if the command writes nowhere but to stdout, TMPDIR and {out}.
 
 *--task-timeout* _SECONDS_
 	Restart a task that makes no progress for this long. The default is 300.
 
 *--grace* _TIME_
 	Wait this long for the processes that outlive a command, and then end them. The task fails if one was writing a
-	result. The default is 30s. A daemon that has its own session and uses no output of the task keeps running.
+	result. The default is 30s. A daemon keeps running if it has called *setsid*(2), and has none of the task's outputs open.
 
 *--worker-timeout* _SECONDS_
 	Drop a worker that is silent for this long. The default is 10.
@@ -173,7 +175,7 @@ or trouble that the job has overcome.
 	Skip up to _N_ bad rows, or records on which the mapper fails; see *Bad records*.
 
 *--stateful*
-	The mapper may need any earlier record to accept a later one.
+	Tell *--skip-bad* that the mapper keeps state, so that it may fail on a record only because earlier ones are missing.
 
 In addition to *--memory*, a task needs about ten copies of its largest record, a decompression window and the
 application's own state.
@@ -195,7 +197,8 @@ application's own state.
 	Read records of _N_ lines.
 
 *--encoding* [*utf-8,*]_NAME_
-	Convert the input from this encoding to UTF-8. With the prefix, convert only the files that are not valid UTF-8.
+	Convert the input from this encoding to UTF-8. Write *utf-8,latin1* for a mix of files. Only those that are not valid
+	UTF-8 are then converted from latin1.
 
 *--raw-input*
 	Take the bytes of the input as they are.
@@ -241,14 +244,15 @@ A host that lacks one of the following is named in a warning, and the job fails 
   the cluster;
 - the same version of each file that a command names, unless *--file* ships it;
 - TCP connections to the coordinator and the other workers;
-- an identity that may write, unless the job has its own key. The job tries the host's
-  QUORUMFS\_IDENTITY, the coordinator's path and then the mount's identity.
+- an identity that may write, unless the job has its own key. The job first tries the host's
+  QUORUMFS\_IDENTITY, then the file at the same path as the coordinator's identity, and then the mount's identity.
 
 Tasks use the job's umask on every host. Their output gets the job's user and group, or a warning says that it could
 not.
 
-Workers may join and leave at any time. One that is given an address instead of a job needs all files at
-the coordinator's paths. One that loses its coordinator waits six times *--worker-timeout* for another.
+Workers may join and leave at any time. A worker that you start with the coordinator's address, instead of the job's
+name, needs all files at the same paths as the coordinator. A worker that loses its coordinator waits for a new one, by
+default for a minute. That is six times *--worker-timeout*.
 
 # PROGRAMS
 
@@ -268,9 +272,12 @@ directory is copied whole under its last name, and symbolic links are followed.
 A command inherits the job's umask, limits and ignored signals, and with *--local* also its open descriptors. On the
 job's own machine, it can prompt at the terminal, as under *xargs -P*.
 
-Unlike in a pipeline, a line without a TAB reaches the reducer with a TAB after it, and each part is sorted by itself
-unless the job has *--partition range*. A command's text gets a final newline. Binary output, such as that of gzip, needs
-*--output-format raw*.
+A job differs from the pipeline *map | sort | reduce* in these ways:
+
+- If the mapper prints a line without a TAB, the reducer gets it with a TAB at its end.
+- Each part is sorted by itself. The parts are in order with each other only with *--partition range*.
+- If a command's output lacks a final newline, one is added. Binary output, such as that of gzip, therefore needs
+  *--output-format raw*.
 
 # INPUT
 
@@ -278,46 +285,62 @@ unless the job has *--partition range*. A command's text gets a final newline. B
 
 In a pattern, \*\* matches any number of directories. Symbolic links are followed, and each file is read once.
 
-Directories and patterns skip names that begin with . or \_, with a warning, except partitions such as \_day=1. They also
-skip the results of this job and its earlier runs. To read what would be skipped, name it with *--input*. Beside other
-inputs, name the job's own output as _DIR_/. to show that no pattern of the shell has found it.
+In directories and patterns, the job skips names that begin with . or \_, and warns of them. Directories such as
+\_day=1 are partitions, and are read. The job also skips its own results and those of its earlier runs. To read something
+that would be skipped, name it with *--input*. The job refuses to read its own output beside other inputs, and explains how
+to allow that.
 
 With *--input-format files*, each file is one record and one task, even if it is empty. A record in the
 format *pairs* is a u32 key length and a u32 value length (both little-endian), the key and the value.
 With *--record-lines* or *--record-size*, an incomplete last record fails the job.
 
-A mapper starts once for each split, and never gets two files. Files that are compressed, need a
-conversion or contain pairs are split only by *--split-size auto*. For a mapper of your own, a .csv file is split only with
-*--input-format csv* or *--task-records*.
+A mapper starts once for each split, and never gets two files. Some files are one split, however large they are:
+
+- A file that is compressed, needs a conversion or contains pairs is divided only with *--split-size auto*.
+- A .csv file that goes to your own mapper is divided only with *--input-format csv* or *--task-records*, because a row
+  can span several lines.
 
 ## Growing files
 
 With *--growing*, the job reads each file up to the last record that was complete when the job was planned. It fails if a
-file that it still has to read is renamed, replaced, shortened or rewritten. Every host must see the same file, as in a mount of
-the cluster, and not a copy.
+file that it still has to read is renamed, replaced, shortened or rewritten. Every host must see the same file, as in a
+mount of the cluster, and not a copy.
 
 ## Selecting files
 
-A file is read if it matches any *--include*, or there is none, and no *--exclude*. Patterns are those of the shell,
-including {a,b}, and are case-sensitive.
+If you give *--include*, only the files that match one of those patterns are read. A file that matches an *--exclude* is
+never read. Patterns are those of the shell, including {a,b}, and are case-sensitive.
 
-A pattern without a slash matches a file's own name, and in *--exclude* also that of any directory below the
-input. One with a slash, such as raw/ or 2024/\*.jpg, matches at any depth, or with a leading slash only at the
-top of the input. It may also begin with the input as you wrote it, but never matches a directory above all
-inputs. In a pattern with \*\*, wildcards also match slashes.
+With *--input* photos, these patterns match as follows:
 
-*--files-from* reads one name from each line, or names separated by NULs. The list *-* is stdin. Directories add
-nothing. With *--input* _DIR_, the files must lie below _DIR_, and may be named relative to it. Without it, *mr each* names
-a result by the file's path below the current directory, or else by its whole path.
+\*.jpg
+	Every file with such a name. In *--exclude*, a pattern without a slash also matches directories below the input.
+
+raw/, 2024/\*.jpg
+	Such a directory or path at any depth below photos.
+
+/raw/, photos/raw/
+	The directory raw directly below photos.
+
+2024/\*\*.jpg
+	Such files at any depth below 2024. In a pattern with \*\*, wildcards also match slashes.
+
+A pattern never matches a directory that lies above all inputs.
+
+*--files-from* reads one name from each line, or names separated by NULs. The list *-* is stdin. A directory in
+the list is ignored. If you also give *--input* _DIR_, the files must lie below _DIR_, and may be named relative to it.
+
+Without *--input*, *mr each* names a result by the file's path relative to the current directory. For a file outside that
+directory, it uses the whole path.
 
 ## Text
 
 - LF, CRLF and CR all end a line. A missing final newline is added.
 - A byte order mark selects UTF-8, UTF-16 or UTF-32. It is removed, also at the start of a later line.
-- *--encoding* converts other files from any encoding in *iconv --list*. Without the prefix *utf-8,* it refuses a file that
-  is UTF-8 already.
-- A NUL fails the job, and so does invalid UTF-8 in a key or in the text that a built-in mapper uses. A command gets such
-  bytes unchanged, and so does grep if its pattern is ASCII.
+- *--encoding* converts other files from any encoding in *iconv --list*. It refuses a file that is UTF-8
+  already, unless you write the encoding as in *utf-8,latin1*.
+- A NUL fails the job, and so does invalid UTF-8 in a key or in the text that a built-in mapper uses. A command gets
+  invalid UTF-8 in its input unchanged. So does the built-in grep, if its pattern is ASCII.
 - With *--raw-input*, none of this applies, and only LF ends a line.
 
 Pairs and fixed-size records are never converted. Whole files are converted only for wc, ii and grep, or with
@@ -325,18 +348,21 @@ Pairs and fixed-size records are never converted. Whole files are converted only
 
 ## Compression
 
-Text is recognized as compressed by its first bytes. Binary data is decompressed only if its name ends in .gz or .zst, in
-.deflate unless the job reads whole files, or with *--raw-input* in .bz2 or .xz. Archives, damaged data and other bytes after
-a stream fail the job. An xz dictionary or a zstd window must fit into *--memory*.
+Text is recognized as compressed by its first bytes. Archives, damaged data and other bytes after a stream fail the
+job.
+
+Binary data is recognized by its name. A .gz or .zst file is decompressed. So is a .deflate file, unless the job reads whole
+files. A .bz2 or .xz file needs *--raw-input*.
 
 ## Bad records
 
-*--skip-bad* finds a bad record by running a command on parts of its split, about ten times for each record, so a script
-should itself leave out frequent ones. *--stateful* takes quadratic time. A record is skipped only if it fails
-repeatedly, and on two hosts if the job has them.
+To find a bad record, *--skip-bad* runs the command about ten more times on parts of its split. If bad records are
+frequent, let the script leave them out itself. With *--stateful*, the search takes quadratic time. A record is skipped
+only if it fails repeatedly, and on two hosts if the job has them.
 
-A dangling link or a special file counts as one record, and so does a whole file that changes or makes its command hang. Other hangs and
-failures of a reducer are never skipped. A job fails if it has to skip every row that has a value.
+A dangling link or a special file can be skipped too, and counts as one record. If records are whole files, so can a file
+that changes or makes its command hang. Any other hang fails the job, and so does a failure of a reducer. The job also
+fails if it would have to skip every row that has a value.
 
 *skipped\_records* counts them, and \_skipped in the output lists the file, offset, length and
 reason, up to 1 MiB for each task.
@@ -347,19 +373,23 @@ The options of *--sort-key* are b, d, f, g, h, i, M, n, R, r, t and V. The optio
 *quorumfs-mr-tables*(1). Unlike in sort(1), R shuffles the keys the same way in every run. Fields are separated by
 *--field-separator*. With CSV input, a key of several *--key-fields* is divided at TABs.
 
-A key that names its column sorts by value; see *Sort keys* in *quorumfs-mr-tables*(1). A position has the order of
-sort(1), where n reads a word or an empty cell as 0. A line is bad if it lacks the field, or if n would ignore digits,
-as in 1,5 or 1e6. With *--limit*, a position without options fails if it meets numbers such as 9 and 10.
+A key that names its column sorts by value; see *Sort keys* in *quorumfs-mr-tables*(1). A key that gives a position, such as
+2,2n, sorts as in sort(1). There, the option n reads a word or an empty cell as 0.
+
+A line is bad if it lacks the field. It is also bad if n would read only a part of its number, as with 1,5 or 1e6.
+
+A position without options sorts as text, which puts 10 before 9. With *--limit*, that would select the wrong rows, so the
+job fails if it meets such numbers.
 
 The application grep takes POSIX extended regular expressions with \\w, \\s, \\b, \\< and \\>, and
-compares Unicode characters in NFC. Its time is linear in the line length, except with back references. It refuses
-Perl escapes such as \\d, and a pattern whose repetitions make it too large.
+compares Unicode characters in NFC. Its time is linear in the line length, except with back references. It
+refuses any other pattern, and explains why.
 
 By default, a pair goes to the part given by the 32-bit FNV-1a hash of its key, masked to 31 bits,
 modulo *--reducers*.
 
-Except in *--app sort*, different keys that tie on a *--sort-key*, such as *1* and *01*, follow in byte order, which keeps
-equal keys together.
+Different keys can compare equal under *--sort-key*, such as *1* and *01* with the option n. They then follow in byte order,
+so that a reducer gets all lines of one key together. *--app sort* keeps their input order instead.
 
 With *--reducers 0*, the mapper's output is copied in input order into at most 32 parts.
 
@@ -367,36 +397,43 @@ With *--reducers 0*, the mapper's output is copied in input order into at most 3
 
 With *--replace*, the new output keeps the old one's group, mode and ACLs, and for root its owner.
 
-Even with *--force*, a job does not delete results because its input has no files, or one input directory is empty. Nor does it replace a directory that
-holds its input, if a file there was not read, was skipped, gave no result or has changed.
+Two refusals guard against a loss of data, even with *--force*:
+
+- A job does not replace its results if its input has no files, or if one of its input directories is empty.
+- A job may replace the directory that holds its own input, but only if every file there was read and gave a result. It
+  refuses if one was skipped or has changed.
 
 In a chain, a later job reads the lines or pairs exactly as the earlier one wrote them, unless it has
 *--encoding*. It sees an *--output-header* only if it has *--header*. The final \_skipped,
 skipped\_records and your own counters cover all jobs; the other counters describe the last one. The result of each job is
 stored until the next one has finished.
 
-The events of *--json* are start, progress, note (which includes warnings and retried errors), done and failed. In a chain, events
-carry a stage and each job ends with stage\_done. *--dry-run* gives a plan event for each job. Where they apply, done has
-excluded\_files, unchanged\_files, deleted\_inputs, unfinished\_bytes and appended\_bytes; the workers' idle shares map\_idle and
-reduce\_idle, with idle\_advice; and local\_share, the share of the input that was read on a host that keeps it.
+The events of *--json* are start, progress, note (which includes warnings and retried errors), done and failed. In a
+chain, events carry a stage and each job ends with stage\_done. *--dry-run* gives a plan event for each job. Where they
+apply, done has excluded\_files, unchanged\_files, deleted\_inputs, unfinished\_bytes and appended\_bytes; the workers'
+idle shares map\_idle and reduce\_idle, with idle\_advice; and local\_share, the share of the input that was read on a
+host that keeps it.
 
 ## Named files
 
 The files and directories that a reducer writes into $MR\_FILES appear in the output together with the parts. The counters
-output\_named\_files and output\_named\_bytes count them. The job fails if two reducers make the same file, if it is not the last
-of its chain, and for a link, a special file or a name such as \_SUCCESS. A reducer is not confined, so it must not use a cell as a path.
+output\_named\_files and output\_named\_bytes count them. The job fails if two reducers make the same file, if it is not
+the last of its chain, and for a link, a special file or a name such as \_SUCCESS. A reducer is not confined, so it must
+not use a cell as a path.
 
 # FAILURES
 
-A resumed job keeps its finished reduce tasks, and map outputs stay in *--workdir* for at least ten minutes. A changed mapper
-or combiner reruns all tasks, and a changed reducer the reduce tasks. A job of the previous release resumes, and adds up its totals
-again. It can only be cancelled if it is older, or is a job of a chain that ran the job before it inside its map tasks.
+A resumed job keeps its finished reduce tasks, and map outputs stay in *--workdir* for at least ten minutes. A changed
+mapper or combiner reruns all tasks, and a changed reducer the reduce tasks. A job of the previous release resumes, and
+adds up its totals again. It can only be cancelled if it is older, or is a job of a chain that ran the job before it
+inside its map tasks.
 
-If two running jobs have the same output, only the first to finish succeeds. Of the stopped ones, the most advanced is
-kept until a job succeeds, its input changes or space is short.
+If two running jobs have the same output, only the first to finish succeeds. If several jobs with that output have stopped,
+only the one that has come furthest is kept. It is removed when another job succeeds, when its input changes, or when space
+is short.
 
 A task is stuck after *--task-timeout* without reading, writing or counting. A job fails when a task has failed *--attempts*
-times, or has lost its worker ten times as often. A retry prefers another machine.
+times, or has lost its worker ten times that number, which is 40 times by default. A retry prefers another machine.
 
 # HADOOP STREAMING
 
@@ -446,13 +483,16 @@ MR\_SLOT
 my.top-n, my\_top\_n
 	The value of *--set my.top-n=...*.
 
-mapreduce\_job\_{id,maps,reduces}, mapreduce\_task\_{id,attempt\_id,partition,ismap}, mapreduce\_map\_input\_{file,start,length}
+mapreduce\_job\_{id,maps,reduces}, mapreduce\_task\_{id,attempt\_id,partition,ismap},
+mapreduce\_map\_input\_{file,start,length}
 	As in Hadoop. Its older names, such as map\_input\_file, are set too.
 
-Programs also get the environment of *mr run* or the latest *--resume*. A worker keeps only the variables that describe
-its machine, such as HOME, SLURM\_\*, CUDA\_VISIBLE\_DEVICES and your own MR\_WORKER\_\*. The environment is never stored, nor sent over
-TCP without TLS. There, a worker started by hand uses its own, and is refused if its locale, TZ or a
-variable that the programs name differs.
+Programs also get the environment of *mr run* or the latest *--resume*. Only the variables that describe a
+machine come from the worker instead, such as HOME, SLURM\_\*, CUDA\_VISIBLE\_DEVICES and your own MR\_WORKER\_\*.
+
+The environment is never stored, and is not sent over TCP without TLS. In a job without TLS, a worker that you start by hand
+therefore uses its own environment. It is refused if its locale, TZ or a variable that the programs name differs from the
+coordinator's.
 
 # FILES
 
@@ -474,8 +514,9 @@ now/heaviest
 stderr/PHASE-TASK-ATTEMPT
 	The last 64 KiB of an attempt's stderr. A successful update keeps at most 20.
 
-Shared objects, each *--file* and the files that commands name are compared between hosts, and by *--resume*. Imported
-modules, names that the command computes and the system's programs are not.
+A job checks that all hosts have the same version of its shared objects, of each *--file* and of the files that its commands
+name. *--resume* checks whether those files have changed. Neither check covers imported modules, the system's programs, or a
+file whose name the command computes.
 
 # TLS
 
@@ -487,11 +528,13 @@ A job that uses the network takes the first of these that applies:
 . Plain TCP. The job warns, because anyone who can reach the port can join.
 
 A job's own key travels through ssh. With *--launcher* or *--listen*, it is also in the job's directory, where only the
-job's user can read it. A job whose *--hosts* has a USER@ other than root uses such a key instead of the identity from init, and
-so does one with an empty QUORUMFS\_IDENTITY. A worker that is started by hand uses its mount's or this machine's identity.
+job's user can read it. In two cases, a job makes its own key although the machine has an identity from *init*: if
+*--hosts* names a user other than root, as in ann@host2, or if QUORUMFS\_IDENTITY is set to the empty string. A worker
+that is started by hand uses its mount's or this machine's identity.
 
 Every second, coordinators and workers read the revoked certificates from QUORUMFS\_CLUSTER or the output's cluster. If that
-fails, they warn and keep the last list. A worker that is given only an address needs the variable, or must start inside the mount.
+fails, they warn and keep the last list. A worker that is given only an address needs the variable, or must start inside
+the mount.
 
 # EXIT STATUS
 

@@ -68,15 +68,17 @@ interruption, or to correct *--address*, *--data* or *--http*.
 
 *--standby* [_TOKEN_]
 	Make the new cluster a standby of the one where *token create --standby* made the token. Without _TOKEN_, the command
-	asks for it or reads it from stdin, so that no other user can see it. See *standby* for the further options *--via*, *--rate*, *--max-lag* and *--skip-damaged*.
+	asks for it or reads it from stdin, so that no other user can see it. *quorumfs-standby*(1) describes the further
+	options *--via*, *--rate*, *--max-lag* and *--skip-damaged*.
 
 ## join
 
 *join* [_TOKEN_]
 	Add this machine to a cluster, with *init*'s options *--address*, *--data*, *--http*, *--store*,
 	*--remove-store*, *--mount*, *--no-mount*, *--mount-options*, *--zone*, *--writeback* and *--dir*. The token is
-	read from standard input if it is omitted or -. Once it has been accepted, a repeated command needs none. To change
-	one of these options on a machine that is already set up, repeat *init* or *join* with it.
+	read from standard input if it is omitted or -. Once it has been accepted, a repeated command needs none.
+
+	To change one of these options on a machine that is already set up, repeat *init* or *join* with it.
 
 *--witness*
 	Vote, but keep file data only until the other members have it. A machine that replaces a witness becomes one even
@@ -110,9 +112,10 @@ joins restores the third copy. If it lacks the space, *join* warns, and the clus
 
 A dead member can have the only copies of some data. To replace it, give *join* a *--store* for each of its data
 disks. If some of that data is not on them, *join* fails and the old member stays. Repeat it with the missing disks,
-or first give the data up with *member remove ID --force*. If the new machine has the old one's address, *join* must
-remove the old member before it can read those disks. It then checks only that they hold enough bytes, and warns
-afterwards if some data is missing.
+or first give the data up with *member remove ID --force*.
+
+If the new machine has the old one's address, *join* must remove the old member before it can read those disks. It then
+checks only that they hold enough bytes, and warns afterwards if some data is missing.
 
 ## leave
 

@@ -20,14 +20,18 @@ quorumfs-snapshot - take snapshots, and restore files from them
 *snapshot* _VERB_ *--volume* _PATH_ ...
 	Use the snapshots and the schedule of one volume, which keep nothing else. *delete --all* deletes all of them.
 	Wherever a command is given a path in the volume, their names hide those of the cluster's snapshots.
-	A former source keeps the snapshots of a volume that the new one has deleted, under the _PATH_ that *list* shows.
+	After a switch to a standby, the old source keeps a volume's snapshots even if the new source deletes that volume. Use the
+	_PATH_ that *list* shows for them.
 
 *snapshot list* [*--json*]
 	Show the snapshots, the space that they retain, and the schedules.
 
 *snapshot delete* _NAME_...
-	Delete snapshots. This needs the role admin. One that a standby needs is only hidden until its next transfer, or
-	until the disks are full. *--dry-run* prints the name, .standby-_ID_, under which you can then delete it at once.
+	Delete snapshots. This needs the role admin.
+
+	If a standby still needs the snapshot, it is only hidden. It keeps its space until the standby's next transfer, or
+	until the disks are full. To free the space at once, also delete it under its hidden name, .standby-_ID_, which
+	*--dry-run* prints.
 
 *snapshot delete* *--dry-run* [*--json*] _NAME_...
 	Delete nothing, and print how much file data deleting all of these snapshots would free, counting one copy. The
@@ -35,8 +39,8 @@ quorumfs-snapshot - take snapshots, and restore files from them
 
 *snapshot schedule* [*--hourly* _N_] [*--daily* _N_] [*--weekly* _N_] [*--every* _TIME_ *--keep* _N_] [*--off*]
 	Replace the schedule, which keeps the newest _N_ snapshots of each kind. This needs the role admin. Without
-	options, show the schedule. While the cluster has a standby, the period of *--every* stays unless you give that
-	option or *--off*.
+	options, show the schedule. A standby relies on the snapshots of *--every*. While the cluster has one, a new schedule
+	therefore keeps that period, unless you give *--every* or *--off*.
 
 *snapshot schedule --when-full* keep-day|keep|delete
 	Choose which scheduled snapshots a write may delete when it finds the disks full. A write that needs the space of
@@ -56,15 +60,14 @@ permissions or attributes, and warns of omitted volumes.
 
 *undelete* [*--from* _NAME_] [*--to* _PATH_] [*--files-only*] [*--no-verify*] [*--timeout* _TIME_] _PATH_...
 	Restore each file or tree from the newest snapshot that has it, or from _NAME_. The command never overwrites: a
-	directory that still exists gets only the entries that it lacks. A missing file or tree is restored whole or not at all, and
-	repeating the command completes an interrupted one. It exits with 1 if there was nothing to restore.
+	directory that still exists gets only the entries that it lacks. A missing file or tree is restored whole or not at
+	all, and repeating the command completes an interrupted one. It exits with 1 if there was nothing to restore.
 
 	If a scheduled snapshot omits the files of a volume, the command restores the rest and exits with 7,
-	also with *--replace*. Through a mount, a volume made with *--no-snapshots* counts too.
+	also with *--replace*. When it copies through a mount, it also exits with 7 for a volume with *--no-snapshots*.
 
-	The command restores nothing into a directory whose owner is now neither its owner in the snapshot nor the
-	caller, and then exits with 1; use *--to*. It also leaves out an entry that would become visible to more users
-	than in the snapshot, and *--to* refuses to reopen one that has been closed since.
+	The command refuses to restore into a directory that has passed to another user, and leaves out an entry that would become
+	visible to more users than in the snapshot. Its message explains each refusal, and how to restore elsewhere with *--to*.
 
 	The command reads the files that it restores, names those that have lost data, and then exits with 1. For a single file
 	without *--from*, it takes the newest readable version. *--no-verify* omits the reading.
@@ -89,17 +92,19 @@ direct method. Copying through a mount differs in these ways:
 
 - Each _PATH_ must be in a mount, and *--replace* is not available.
 - The command reports the entries that the user may not read or create, restores the others, and exits with 1.
-- A volume becomes a plain directory. The restored files belong to the user, and lack inode flags and privileged attributes. Another user's file
-  loses its set-ID bits, and a group that cannot be kept loses its extra rights.
+- A volume becomes a plain directory. The restored files belong to the user, and lack inode flags and privileged
+  attributes. Another user's file loses its set-ID bits, and a group that cannot be kept loses its extra rights.
 - The schedule can delete the snapshot while the command runs.
 - If a directory above _PATH_ has since moved to another parent, give the former path and *--to*.
-- A renamed hard link is found only below the directory that held all of the file's names.
+- To restore a hard link, the command must find the file's other name. If that has been renamed, it is found only below
+  the directory that contained all of the file's names.
 
 These rules apply to *--replace*:
 
-- Each attempt first takes a snapshot, but the printed undo command always leads to the state before the first one.
-- The command changes nothing if a version that it would restore has lost data, unless *--no-verify* is given, or if
-  it would have to remove a volume or change an immutable or append-only file.
+- If you repeat an interrupted command, it takes another snapshot. The undo command that it prints still returns to the
+  state before the first attempt.
+- The command changes nothing if a version that it would restore has lost data, unless *--no-verify* is given.
+- It also changes nothing if it would have to remove a volume, or change an immutable or append-only file.
 - It stops at a file that has been written or locked since it took its snapshot. Repeat it to save the new contents
   and continue. This check and the replacement are atomic.
 - A volume made with *--no-snapshots*, or one that the snapshot omits, stays as it is, and a path inside it is refused.

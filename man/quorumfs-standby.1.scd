@@ -34,18 +34,20 @@ copies.
 	reach a standby.
 
 *standby promote* [*--force*]
-	Make a standby accept changes. Without *--force*, its source must be demoted and running, the last snapshot must
-	have arrived, and no other standby may have taken over or be silent. A forced promotion continues with inode
-	numbers above 2^32. On a demoted cluster, it undoes the demotion.
+	Make a standby accept changes. Without *--force*, the command refuses unless the switch loses nothing and no other
+	standby can have taken over, and it says what is missing. After a forced promotion, new files get inode numbers
+	above 2^32.
+
+	On a demoted cluster, the command undoes the demotion.
 
 *standby release*
 	Return the snapshots that a promotion has kept to their schedule, which deletes the outdated ones.
 
 *standby follow* [_TOKEN_] [*--force*]
 	Make this cluster a standby of the one that made the token, or give a standby a new token. The cluster must be
-	empty, or share its past with the other. It needs *--force* if a volume without snapshots has files; those are
-	deleted if the new source lacks the volume. Without _TOKEN_, this command and *standby push* ask for it or read it
-	from stdin, so that no other user can see it.
+	empty, or share its past with the other. If it has files in a volume with *--no-snapshots*, the command needs *--force*,
+	because no snapshot can save them. They are deleted if the new source lacks that volume. Without _TOKEN_, this
+	command and *standby push* ask for it or read it from stdin, so that no other user can see it.
 
 *standby push* [_TOKEN_]
 	Make the demoted cluster that printed the token a standby, and send this cluster's snapshots to it.

@@ -45,19 +45,22 @@ See VOLUMES.md. All subcommands but *list* and *export* need the role admin. *--
 	Return a volume to a snapshot, as *undelete --replace --from* _NAME_ does. See SNAPSHOTS.md.
 
 *volume clone* _PATH_ _TARGET_ [*--from* _NAME_] [*--size* _SIZE_] [*--files* _N_]
-	Make a volume that shares the data of another, as it is now or in a snapshot. Other limits must hold that data.
-	The name of _TARGET_ can have 237 bytes. The command exits with 4 if the source does not exist, and with 5 if
-	_TARGET_ does. It refuses a clone that more users could read than its source.
+	Make a volume that shares the data of another, as it is now or in a snapshot. The clone fails if its files exceed
+	the *--size* or *--files* that you give. The name of _TARGET_ can have 237 bytes. The command exits with 4 if the
+	source does not exist, and with 5 if _TARGET_ does. It refuses a clone that more users could read than its source.
 
 *volume clone --discard* _TARGET_
 	Remove an interrupted clone, and the snapshot that it has taken of its source.
 
 *volume export*
-	Print all volumes with their limits, options, schedules and claims, and the quotas of users and groups, as JSON. See S3.md.
+	Print all volumes with their limits, options, schedules and claims, and the quotas of users and groups, as JSON. See
+	S3.md.
 
 *volume import* [*--no-limits*]
-	Read that from stdin, create the missing volumes, and apply the settings. *--no-limits* omits the claims and schedules, and removes
-	the limits of those volumes and quotas, so that the files can be restored first. The command can be repeated.
+	Read that from stdin, create the missing volumes, and apply the settings. The command can be repeated.
+
+	Use *--no-limits* before you restore the files, which may exceed the limits. It removes the limits of the listed volumes,
+	users and groups, and sets no claims or schedules. Afterwards, import again without the option.
 
 ## quota
 
@@ -68,9 +71,9 @@ Limits users and groups; see VOLUMES.md.
 	the mount, and needs no identity.
 
 *quota set* _USER_|*--group* _GROUP_|*--default* [*--size* _SIZE_] [*--files* _N_] [*--retained* _SIZE_]
-	Change the given limits, which needs the role admin. 0 means no limit. Users other than root take the limits
-	that they lack from the default. *--retained* limits the old data and metadata in snapshots. _USER_ and _GROUP_
-	are names or numbers. A name takes precedence, unless the number has a plus sign, as in *+1000*.
+	Change the given limits, which needs the role admin. 0 means no limit. A user who has no limit of some kind gets the
+	one from *--default*, except for root. *--retained* limits the old data and metadata in snapshots. _USER_ and
+	_GROUP_ are names or numbers. A name takes precedence, unless the number has a plus sign, as in *+1000*.
 
 *quota unset* _USER_|*--group* _GROUP_|*--default*
 	Remove the limits that *set* has stored.

@@ -49,16 +49,16 @@ units are binary, so 10G, 10g, 10GB, 10Gi and 10GiB are the same.
 The commands *kv*, *backup* and *restore* take paths in the cluster. With the cluster mounted at /mnt/quorumfs, each of
 these names the same directory:
 
-/home/ann, home/ann
+*/home/ann*, *home/ann*
 	A path normally starts at the root of the cluster.
 
-/mnt/quorumfs/home/ann
+*/mnt/quorumfs/home/ann*
 	A path of this machine that leads into a mount means that location.
 
-\./ann
+*./ann*
 	If the current directory is /mnt/quorumfs/home, a path that begins with ./ starts there.
 
-ann
+*ann*
 	With *-C* _CLUSTER_:/home, paths start at /home. They also do if the command runs without *-C* inside a mount that
 	shows only /home.
 

@@ -20,11 +20,11 @@ VARYING = [
     (r"\b(?:leader|follower)\b", r"(?:leader|follower)"),
     (r"\d{4}-?\d\d-?\d\d[-T ]\d\d:?\d\d(?::?\d\d)?", r"\d[-\d:T ]+\d"),
     (r"\b(?=[a-f]*\d)[0-9a-f]{12,}\b", r"[0-9a-f]+"),
-    (r"\b\d+(?:\.\d+)?(?:[KMGT]\b| ?(?:[mu]?s|%|bytes|B)(?!\w))", r"[\d.]+ ?(?:[KMGTB%]|[mu]?s|bytes)?"),
+    (r"\b\d+(?:\.\d+)?(?:[KMGT]\b| ?(?:[mu]?s|%|bytes|B|MiB)(?!\w))", r"[\d.]+ ?(?:[KMGTB%]|[mu]?s|bytes|MiB)?"),
     (r"(?<![\d.])\d{2,}(?![\d.])", r"\d+"),
 ]
 # A person takes a moment between two commands, in which a node starts or catches up.
-REPEATABLE = r"quorumfs status(?! --clear)|quorumfs scrub|curl "
+REPEATABLE = r"quorumfs status(?! --clear)|quorumfs scrub|quorumfs .*--dry-run|curl "
 
 
 def steps(page, headings):
