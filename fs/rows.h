@@ -69,7 +69,8 @@
     X(REMNANTS, '~') /* fs/data/remnant.h */ \
     X(EXTENT, 'x') /* fs/key.c */ \
     X(FORK, 'y') /* kv/store/cluster/forks.h */ \
-    X(CLEARED, 'z') /* kv/store/cluster/cleared.h */
+    X(CLEARED, 'z') /* kv/store/cluster/cleared.h */ \
+    X(SERVICE, 0x7f) /* kv/store/locks/services.h */
 /* clang-format on */
 
 enum row_kind {
@@ -78,7 +79,7 @@ enum row_kind {
 #undef X
 };
 
-/* Each kind is a byte from 'A' to '~', so one bit of a 64-bit number can stand for it. The sum of these bits equals
+/* Each kind is a byte from 'A' to 0x7f, so one bit of a 64-bit number can stand for it. The sum of these bits equals
  * their union only if no two kinds have the same byte. */
 #define ROW_BIT(byte)         (UINT64_C(1) << ((byte) - 'A'))
 #define ROW_SUM(name, byte)   +ROW_BIT(byte) /* NOLINT(bugprone-macro-parentheses) */

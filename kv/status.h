@@ -134,7 +134,7 @@ enum status_holding { STATUS_NO_HOLDER, STATUS_HOLDER_LIVE, STATUS_HOLDER_SILENT
 
 /* volume.ID BYTES MAX_BYTES FILES MAX_FILES PATH, standby_omits.ID if standbys lack its files, and
  * volume_public.ID if it has keys that every user can read. Then volume_holder.ID HOLDING HEX has the name of its
- * holder, and volume_unfinished.ID 1 HEX has its advice. */
+ * holder, volume_unfinished.ID 1 HEX has its advice, and volume_service.ID 1 HEX has its service. */
 struct status_volume {
     struct fs_volume volume;
     const char *path;
@@ -143,6 +143,7 @@ struct status_volume {
     bool has_public_keys;
     enum status_holding holding;
     const char *holder, *advice; /* or NULL */
+    struct slice service;        /* for kv_service_decode(), or empty */
 };
 
 /* lost.N OFFSET LENGTH NAME */

@@ -34,6 +34,7 @@ static void on_done(struct kv_call *call, const struct kv_reply *reply)
     if (reply->status == -ENOENT && !mount__export_from_nfs(r) && mount__removed_answer(r->m, &call->op, &removed))
         reply = &removed;
     if (reply->status == -EROFS && kv_is_change(call->op.code)) mount__exclusive_note_refusal(r->m, &call->op);
+    if (reply->status == -EBUSY && call->op.code == KV_RENAME) mount__exclusive_note_rename(r->m);
     if (reply->status >= 0 && kv_is_change(call->op.code)) {
         r->must_complete = true;
         mount__note_change(r, reply);

@@ -107,3 +107,14 @@ void mount__exclusive_note_refusal(struct mount *m, const struct kv_op *op)
         .op = {.code = KV_VOLUME_USE, .ino = ino}, .deadline = now + ASK_NS, .done = log_holder, .arg = m};
     kv_call(m->client, &question);
 }
+
+void mount__exclusive_note_rename(struct mount *m)
+{
+    static uint64_t logged_at;
+    const uint64_t now = clock_now(m->clock);
+    if (logged_at && now < logged_at + LOG_GAP_NS) return;
+    logged_at = now;
+    trace_error(m->trace,
+                "mount: a rename was refused, because it would replace a volume or move one that is held; "
+                "`quorumfs volume list` shows the holders, and `quorumfs service stop` frees that of a service");
+}

@@ -29,6 +29,8 @@ void mount__exclusive_stop(struct mount *m);
 
 /* The cluster has refused a change of any mount with EROFS. Now and then, this logs who holds that volume. */
 void mount__exclusive_note_refusal(struct mount *m, const struct kv_op *op);
+/* The cluster has refused a rename with EBUSY. */
+void mount__exclusive_note_rename(struct mount *m);
 
 /* Fails like mount_new() if the mount point or the machine is unfit. A dead mount stays, so that nothing is written
  * below it if the volume is then refused. */

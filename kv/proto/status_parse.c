@@ -307,6 +307,13 @@ static void take_volume_unfinished(struct parser *p, uint64_t id)
     p->out->volumes.v[p->out->volumes.n - 1].advice = hex_text(p);
 }
 
+static void take_volume_service(struct parser *p, uint64_t id)
+{
+    if (!number(p) || !p->out->volumes.n) return;
+    const size_t bytes = strlen(p->rest) / 2;
+    p->out->volumes.v[p->out->volumes.n - 1].service = slice_of(hex_text(p), bytes);
+}
+
 /* account.ID BYTES MAX_BYTES FILES MAX_FILES RETAINED MAX_RETAINED REFUSED */
 static void take_account(struct parser *p, uint64_t id)
 {
@@ -407,6 +414,7 @@ static const struct {
     {"standby_omits", take_standby_omits},
     {"volume", take_volume},
     {"volume_holder", take_volume_holder},
+    {"volume_service", take_volume_service},
     {"volume_unfinished", take_volume_unfinished},
     {"volume_path", take_volume_path},
     {"volume_public", take_volume_public},

@@ -297,7 +297,8 @@ static struct kv_server *create(struct net *net, struct clock *clock, const stru
     kv__admin_init(s);
     struct kv__store_cb cb = {.arg = s, .live = store_live, .band = store_band, .outcome = kv__propose_outcome,
                               .wrote = store_wrote, .supplied = store_supplied,
-                              .replies_with = store_replies_with, .is_silent = kv__locks_is_silent};
+                              .replies_with = store_replies_with, .is_silent = kv__locks_is_silent,
+                              .promise_ns = kv__locks_promise_ns};
     s->store = kv__store_new(&cb);
     kv__space_init(s, kv__snapshots_expendable_data);
     kv__orphans_init(s);

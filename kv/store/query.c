@@ -5,6 +5,7 @@
 #include "fs/data/edits.h"
 #include "kv/path.h"
 #include "kv/store/locks/exclusive.h"
+#include "kv/store/locks/services.h"
 #include "kv/store/locks/locks.h"
 #include "kv/store/space/at_risk.h"
 #include "kv/store/entries/entries.h"
@@ -250,6 +251,7 @@ void kv__query(const struct kv__store *st, const struct kv_op *op, const struct 
     case KV_VOLUME_STATFS: err = statfs_numbers(st, op->ino, disk, res); break;
     case KV_VOLUME_LIST: err = kv__volumes_list(st, op, res); break;
     case KV_VOLUME_USE: err = kv__exclusive_use(st, op, res); break;
+    case KV_SERVICE_LIST: err = kv__services_list(st, op, res); break;
     case KV_OWED: err = owed(st, op, res); break;
     case KV_LOCK_POLL: err = kv__locks_poll(st, op, res); break;
     case KV_FEED_POLL: err = kv__feed_poll(st, op, res); break;

@@ -21,6 +21,7 @@
 #include "kv/store/cluster/forks.h"
 #include "kv/store/leases/lease_conflict.h"
 #include "kv/store/locks/exclusive.h"
+#include "kv/store/locks/services.h"
 #include "kv/store/locks/locks.h"
 #include "kv/store/locks/pid_files.h"
 #include "kv/store/locks/namesakes.h"
@@ -230,8 +231,15 @@ static void session_ends(struct kv__store *st)
     s->id = 0;
 }
 
+static void session_is_evicted(struct kv__store *st)
+{
+    kv__services_holder_is_silent(st);
+    session_ends(st);
+}
+
 static void session_expires(struct kv__store *st)
 {
+    kv__services_holder_is_silent(st);
     if (kv__dormant_begin(st)) session_releases(st);
     else session_ends(st);
 }
@@ -493,7 +501,7 @@ static int apply_record(struct kv__store *st, const struct kv__record *rec, uint
         no_answer(st, pos, KV__SILENT);
         return 0;
     case KV_LOCK_EVICT:
-        if (select_session(st, op.ino)) session_ends(st);
+        if (select_session(st, op.ino)) session_is_evicted(st);
         no_answer(st, pos, KV__SILENT);
         return 0;
     case KV_SESSION_OPEN:

@@ -38,6 +38,8 @@ struct kv__store_cb {
     void (*wrote)(void *arg, const struct log_file_write *write);
     /* Whether the leader has stopped hearing a session that has locks. Only queries ask. May be NULL. */
     bool (*is_silent)(void *arg, uint64_t session);
+    /* For how long no leader will evict that session. Only queries ask. May be NULL. */
+    uint64_t (*promise_ns)(void *arg, uint64_t session);
 };
 
 /* The part of the store that differs between replicas. Applying an entry may report to it, but must not read it. The

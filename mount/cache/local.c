@@ -278,6 +278,19 @@ static bool breaks_passage(const struct footprint *f)
     return false;
 }
 
+/* Only the store knows whether somebody holds a volume below a directory. */
+static bool may_move_volume(const struct footprint *f, const struct kv_op *op)
+{
+    struct fs_attr attr;
+    for (unsigned i = 0; op->code == KV_RENAME && i < f->n; i++) {
+        const uint64_t ino = f->entry[i]->ino;
+        if (f->access[i] == KV_ACCESS_MOVE && fs_getattr(f->cache->fs, ino, &attr) == 0 && S_ISDIR(attr.mode) &&
+            attr.nlink > 2 && !fs_volume_of(f->cache->fs, ino) && !cache__stream_creates(f->cache, ino))
+            return true;
+    }
+    return false;
+}
+
 static enum verdict try_change(struct cache *c, const struct kv_op *op, bool may_ask, struct kv_reply *reply)
 {
     if (op->data.n > LOCAL_WRITE_MAX || !kv_streamable(c->fs, op)) return VERDICT_FORWARD;
@@ -287,7 +300,7 @@ static enum verdict try_change(struct cache *c, const struct kv_op *op, bool may
     if (op->code == KV_UNLINK && removable_weight(&f, op) >= LOCAL_UNLINK_MAX) return VERDICT_FORWARD;
     if (breaks_passage(&f)) return VERDICT_FORWARD;
     enum verdict verdict = check_leases(&f, op, may_ask);
-    if (verdict == VERDICT_FORWARD) return verdict;
+    if (verdict == VERDICT_FORWARD || may_move_volume(&f, op)) return VERDICT_FORWARD;
     if ((op->code == KV_CREATE || op->code == KV_MKNOD) && c->epoch.next_ino == c->epoch.end_ino) {
         if (may_ask && c->leases.inos == INOS_UNWANTED) c->leases.inos = INOS_WANTED;
         return c->leases.inos == INOS_UNWANTED ? VERDICT_FORWARD : VERDICT_STALL;

@@ -34,6 +34,9 @@ endforeach
 test('sim-exclusive', executable('test_sim_exclusive', 'test_sim_exclusive.c', dependencies: [sim_cluster_dep, cmocka]),
   suite: 'optimized', timeout: 600)
 
+test('sim-services', executable('test_sim_services', 'test_sim_services.c', dependencies: [sim_cluster_dep, cmocka]),
+  suite: 'optimized', timeout: 600)
+
 test('sim-cache', executable('test_sim_cache', 'test_sim_cache.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
   suite: 'heavy', timeout: 600)
 test('sim-cache-limits',

@@ -18,6 +18,7 @@
 #include "kv/store/entries/entry_locks.h"
 #include "kv/store/leases/interrupted.h"
 #include "kv/store/locks/exclusive.h"
+#include "kv/store/locks/services.h"
 #include "kv/server/locks/locks.h"
 #include "kv/status.h"
 #include "raft/links.h"
@@ -301,6 +302,16 @@ static void volume_use(struct kv_server *s, const struct fs_volume *v, struct bu
     hex_line(out, out->n > PATHS_BYTES_MAX ? (struct slice){0} : fs_volume_advice(&s->store->fs, v->id));
 }
 
+static void volume_service(const struct kv_server *s, uint64_t volume, struct buf *out)
+{
+    struct buf service = {0};
+    if (out->n <= PATHS_BYTES_MAX && kv__service_describe(s->store, volume, &service)) {
+        buf_printf(out, "volume_service.%" PRIu64 " 1 ", volume);
+        hex_line(out, buf_slice(&service));
+    }
+    buf_free(&service);
+}
+
 static void volumes(struct kv_server *s, struct buf *out)
 {
     const struct fs *fs = &s->store->fs;
@@ -323,6 +334,7 @@ static void volumes(struct kv_server *s, struct buf *out)
         bool has_keys = kv__entry_service_load(fs, v.id, &(struct kv__entry_service){0});
         if (has_keys && kv__entry_root_is_public(fs, v.id)) line(out, "volume_public.%" PRIu64 " 1", v.id);
         volume_use(s, &v, out);
+        volume_service(s, v.id, out);
     }
     buf_free(&path);
     buf_free(&key);

@@ -100,8 +100,7 @@ void kv__locks_wake(struct kv_server *s)
 
 /* ---- requests that meet the lock of a silent mount ---- */
 
-/* A poll can be delayed by large writes on a slow link, or by this node's backpressure. */
-static bool is_sending(const struct kv_server *s, uint64_t session, uint64_t within_ns)
+static bool has_sent(const struct kv_server *s, uint64_t session, uint64_t within_ns)
 {
     uint64_t now = clock_now(s->clock);
     list_for_each(l, &s->conns)
@@ -109,7 +108,13 @@ static bool is_sending(const struct kv_server *s, uint64_t session, uint64_t wit
         const struct kv__conn *c = container_of(l, struct kv__conn, link);
         if (c->session == session && c->alive_at && now - c->alive_at < within_ns) return true;
     }
-    return kv__flow_load(s)->flooded;
+    return false;
+}
+
+/* A poll can be delayed by large writes on a slow link, or by this node's backpressure. */
+static bool is_sending(const struct kv_server *s, uint64_t session, uint64_t within_ns)
+{
+    return has_sent(s, session, within_ns) || kv__flow_load(s)->flooded;
 }
 
 /* A mount that stays overdue is evicted once its lock is wanted, so no request is repeated forever. */
@@ -140,6 +145,18 @@ bool kv__locks_is_silent(void *server, uint64_t session)
 {
     const struct kv_server *s = server;
     return silence_of(s, session).ticks >= SILENT_TICKS && !is_sending(s, session, (SILENT_TICKS - 1) * KV_TICK_NS);
+}
+
+/* The tick after SILENT_TICKS evicts, and a later leader counts from zero. A session may also expire. */
+uint64_t kv__locks_promise_ns(void *server, uint64_t session)
+{
+    struct kv_server *s = server;
+    const uint64_t ticks = silence_of(s, session).ticks, now = kv__cluster_now(s);
+    struct kv__session row;
+    if (ticks == EVICTING || !kv__session_load(s->store->map, session, &row)) return 0;
+    uint64_t left = SILENT_TICKS - min_u64(ticks, SILENT_TICKS);
+    if (ticks > 2 && has_sent(s, session, KV_TICK_NS)) left = SILENT_TICKS - 2;
+    return min_u64(left * KV_TICK_NS, kv__session_due(&row) - min_u64(kv__session_due(&row), now));
 }
 
 /* `replaced` is true for a session of kv__orphans_find_replaced(). */

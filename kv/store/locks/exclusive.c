@@ -5,6 +5,7 @@
 #include "fs/accounts/volume_settings.h"
 #include "kv/exclusive.h"
 #include "kv/lock/rows.h"
+#include "kv/store/watches/moved_volumes.h"
 
 #define OWN_XATTRS "trusted.quorumfs."
 
@@ -71,7 +72,7 @@ struct intrusion {
     bool found;
 };
 
-/* The owner may rename a volume as a whole, but a command that does so is removing it. The provisioner labels it. */
+/* Before LEVEL_0_14, a mount may rename a held volume as a whole. The provisioner labels it. */
 static bool spares_files(const struct intrusion *i, enum kv_access on_root)
 {
     const struct kv_op *op = i->op;
@@ -86,6 +87,22 @@ static void check_inode(void *intrusion, uint64_t ino, enum kv_access access)
     if (i->found || (access < KV_ACCESS_WRITE && i->op->code != KV_TMPFILE)) return;
     const uint64_t volume = fs_volume_of(&i->st->fs, ino);
     i->found = !(ino == volume && spares_files(i, access)) && kv__exclusive_bars(i->st, volume);
+}
+
+static void check_moved_volume(void *intrusion, uint64_t volume)
+{
+    struct intrusion *i = intrusion;
+    i->found |= kv__exclusive_bars(i->st, volume);
+}
+
+/* A service names its volume by a path. If that led to another volume, a second machine would start it there. */
+static bool moves_held_volume(const struct kv__store *st, const struct kv_op *op)
+{
+    struct intrusion intrusion = {st, op, false};
+    if (st->level < LEVEL_0_14 || op->code != KV_RENAME) return false;
+    kv__volumes_below(&st->fs, op->ino, op->name, check_moved_volume, &intrusion);
+    if (op->flags & FS_RENAME_EXCHANGE) kv__volumes_below(&st->fs, op->ino2, op->name2, check_moved_volume, &intrusion);
+    return intrusion.found;
 }
 
 /* A standby would import other files under the holder. */
@@ -103,6 +120,7 @@ int kv__exclusive_refusal(const struct kv__store *st, const struct kv_op *op)
     if (st->level < LEVEL_0_13) return st->level < LEVEL_0_12 ? 0 : first_refusal(st, op);
     if (requests_volume(op)) return request_refusal(st, op);
     if (!fs_volume_next(&st->fs, 0, &(struct fs_volume){0})) return 0;
+    if (moves_held_volume(st, op)) return -EBUSY;
     kv_footprint(&st->fs, op, check_inode, &intrusion);
     if (!intrusion.found) return 0;
     if (op->code == KV_LEASE_RESUME) return QE_MISMATCH; /* The mount rescues its changes. */
@@ -193,7 +211,7 @@ bool kv__exclusive_stands_for(const struct fs *fs, const struct kv_op *op)
 
 /* ---- reports ---- */
 
-static bool is_silent(const struct kv__store *st, const struct kv__session *session)
+bool kv__exclusive_is_silent(const struct kv__store *st, const struct kv__session *session)
 {
     return session->dormant || (st->cb.is_silent && st->cb.is_silent(st->cb.arg, session->id));
 }
@@ -222,7 +240,7 @@ int kv__exclusive_use(const struct kv__store *st, const struct kv_op *op, struct
                                 .advice = fs_volume_advice(&st->fs, volume.id)};
     if (use.session && kv__session_load(st->map, use.session, &session)) {
         use.holder = slice_of(session.name, session.name_n);
-        use.is_silent = is_silent(st, &session);
+        use.is_silent = kv__exclusive_is_silent(st, &session);
     }
     kv_volume_use_encode(&use, &res->data);
     res->reply.data = buf_slice(&res->data);
@@ -241,7 +259,8 @@ int kv__exclusive_list(const struct kv__store *st, const struct kv_op *op, struc
             buf_clear(&key);
             fs_volume_label(&st->fs, volume.id, &key);
             const struct kv_volume_holder entry = {volume.id, buf_slice(&key), slice_of(session.name, session.name_n),
-                                                   op->flags & KV_VOLUME_NEW_OPTIONS && is_silent(st, &session)};
+                                                   op->flags & KV_VOLUME_NEW_OPTIONS &&
+                                                       kv__exclusive_is_silent(st, &session)};
             kv_volume_holder_encode(&entry, &res->data);
         }
         if (op->flags & KV_VOLUME_ONLY_ONE) break;

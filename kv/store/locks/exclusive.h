@@ -8,6 +8,8 @@
 uint64_t kv__exclusive_holder(const struct kv__store *st, uint64_t volume);
 /* Returns whether a session other than the current one has it, from LEVEL_0_13. */
 bool kv__exclusive_bars(const struct kv__store *st, uint64_t volume);
+/* Returns whether a holder would lose its volume at once to anybody who asks. Only queries may call it. */
+bool kv__exclusive_is_silent(const struct kv__store *st, const struct kv__session *session);
 /* Returns the error with which a change of the current session is refused, or 0. */
 int kv__exclusive_refusal(const struct kv__store *st, const struct kv_op *op);
 /* Returns whether it takes or releases a volume, which is the only use of locks by a session that is no mount. */

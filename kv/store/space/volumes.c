@@ -9,6 +9,7 @@
 #include "kv/store/identities/alias.h"
 #include "kv/store/entries/entry_locks.h"
 #include "kv/store/locks/exclusive.h"
+#include "kv/store/locks/services.h"
 #include "kv/store/snapshots/volume_snapshots.h"
 
 static int set_limits(struct fs *fs, const struct kv_op *op)
@@ -58,6 +59,7 @@ static int remove_volume(struct kv__store *st, const struct fs_ctx *ctx, const s
     int err = fs_volume_delete(fs, ctx, op->ino, op->name);
     if (!err) kv__volume_snapshots_forget(st, volume);
     if (!err) kv__alias_remove(fs, volume);
+    if (!err) kv__service_forget(st, volume);
     if (!err) kv__entry_sessions_drop_volume(st, volume);
     return err;
 }

@@ -86,7 +86,8 @@ end 1
 within 5 touch w/unsent
 kill -STOP "$(cat w.pid)"
 node 1 --election 200ms
-mv all/moved all/elsewhere
+# A label is the only change that others may make to a held volume.
+q volume export -C "$C" | jq '.volumes |= map(select(.path == "/moved") | .claim = "label")' | q volume import -C "$C"
 kill -CONT "$(cat w.pid)"
 has_ended w
 expect 0 'has lost a change' cat w.log

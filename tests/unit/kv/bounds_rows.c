@@ -12,6 +12,7 @@
 #include "kv/proto/era.h"
 #include "kv/proto/quota.h"
 #include "kv/proto/unscheduled.h"
+#include "kv/service.h"
 #include "kv/store/cluster/eras.h"
 #include "kv/store/identities/ownership.h"
 #include "kv/store/identities/tokens.h"
@@ -28,6 +29,20 @@ static void make_orphan(struct scene *s, struct kv_op *op)
 {
     scene_do(s, MOUNT, (struct kv_op){.code = KV_TMPFILE, .ino = s->work, .mode = S_IFREG});
     op->data = scene_number(s->reply.attr.ino);
+}
+
+static void describe_machine(struct scene *s, struct kv_op *op)
+{
+    struct buf *data = scene_buffer();
+    kv_service_machine_encode(&(struct kv_service_machine){.id = 1, .host = TEXT("host")}, data);
+    op->data = buf_slice(data);
+}
+
+static void add_service(struct scene *s, struct kv_op *op)
+{
+    struct kv_op report = {.code = KV_SERVICE_REPORT, .ino = s->volume, .name = TEXT("db")};
+    describe_machine(s, &report);
+    scene_do(s, TOOL, report);
 }
 
 static void name_file(struct scene *s, struct kv_op *op) { op->data = scene_number(s->file); }
@@ -572,6 +587,10 @@ bool bounds_row(const struct scene *s, size_t number, struct row *out)
         {OP(VOLUME_LIST), .grows = {[VOLUMES] = REPLY}},
         {OP(VOLUME_LIST, .flags = KV_VOLUME_UNSCHEDULED)},
         {OP(VOLUME_LIST, .flags = KV_VOLUME_HOLDERS), .grows = {[VOLUMES] = VOLUME_LIMIT}},
+        {OP(SERVICE_REPORT, .ino = s->volume, .name = TEXT("db")), .prepare = describe_machine},
+        {OP(SERVICE_ORDER, .ino = s->volume, .mode = KV_SERVICE_STOP), .prepare = add_service},
+        {OP(SERVICE_LIST), .prepare = add_service, .grows = {[VOLUMES] = VOLUME_LIMIT}},
+        {OP(SERVICE_LIST, .name = TEXT("/volume/tree")), TOOL, "of a path", add_service},
         {OP(VOLUME_STATFS, .ino = s->volume)},
         {OP(QUOTA_SET, .ino = fs_user(1), .flags = FS_LIMIT_BYTES, .len = INT32_MAX), .works_in_steps = true},
         {OP(QUOTA_IMPORT, .ino = fs_user(1), .flags = FS_LIMIT_BYTES, .len = INT32_MAX), GUEST,

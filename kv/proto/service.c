@@ -1,0 +1,98 @@
+/* service.c - the wire form of a service, and what follows from its record. See kv/service.h. */
+#include "kv/service.h"
+
+#include "base/affix.h"
+#include "base/codec.h"
+
+static void code_machine(struct codec c, struct kv_service_machine *m)
+{
+    code_u64(c, m->id);
+    code_u64(c, m->session);
+    code_u64(c, m->holder);
+    code_at_most(c, m->state, KV_MACHINE_REMOVED);
+    code_flags(c, &m->has_failed);
+    code_slice16(c, m->host);
+    code_slice16(c, m->reason);
+    const bool is_active = m->state != KV_MACHINE_WAITING && m->state != KV_MACHINE_REMOVED;
+    codec_expect(c, m->id && is_active == kv_machine_is_active(m));
+    codec_expect(c, m->host.n <= KV_SERVICE_TEXT_MAX && m->reason.n <= KV_SERVICE_TEXT_MAX);
+}
+
+static void code_service(struct codec c, struct kv_service *s)
+{
+    code_u64(c, s->volume);
+    code_flags(c, &s->is_stopped, &s->is_mounted, &s->is_silent, &s->is_unfinished, &s->is_standby);
+    code_u64(c, s->preferred);
+    code_u64(c, s->orders);
+    code_slice16(c, s->name);
+    code_at_most(c, s->count, KV_SERVICE_MACHINES_MAX);
+    for (unsigned i = 0; i < s->count; i++) code_machine(c, &s->machines[i]);
+    code_slice16(c, s->key);
+    code_slice16(c, s->holder_name);
+    code_u64(c, s->holder);
+    code_u64(c, s->promise_ns);
+}
+
+void kv_service_encode(const struct kv_service *service, struct buf *out) { ENCODE(code_service, service, out); }
+bool kv_service_decode(struct slice in, struct kv_service *out) { return DECODE_ALL(code_service, out, in); }
+bool kv_service_next(struct reader *in, struct kv_service *out) { return DECODE_NEXT(code_service, out, in); }
+
+void kv_service_machine_encode(const struct kv_service_machine *machine, struct buf *out)
+{
+    ENCODE(code_machine, machine, out);
+}
+
+bool kv_service_machine_decode(struct slice in, struct kv_service_machine *out)
+{
+    return DECODE_ALL(code_machine, out, in);
+}
+
+const struct kv_service_machine *kv_service_find(const struct kv_service *service, uint64_t id)
+{
+    for (unsigned i = 0; i < service->count; i++)
+        if (service->machines[i].id == id) return &service->machines[i];
+    return NULL;
+}
+
+const struct kv_service_machine *kv_service_runner(const struct kv_service *service)
+{
+    for (unsigned i = 0; service->holder && !service->is_silent && i < service->count; i++)
+        if (service->machines[i].holder == service->holder) return &service->machines[i];
+    return NULL;
+}
+
+unsigned kv_service_present(const struct kv_service *service)
+{
+    unsigned present = 0;
+    for (unsigned i = 0; i < service->count; i++) present += service->machines[i].session != 0;
+    return present;
+}
+
+/* A mount is named HOST:POINT. */
+static bool has_foreign_mount(const struct kv_service *s)
+{
+    for (unsigned i = 0; i < s->count; i++) {
+        const struct kv_service_machine *m = &s->machines[i];
+        if (m->session && slice_starts_with(s->holder_name, m->host) && s->holder_name.n > m->host.n &&
+            s->holder_name.p[m->host.n] == ':')
+            return false;
+    }
+    return s->is_mounted && !s->is_silent;
+}
+
+enum kv_service_state kv_service_state(const struct kv_service *service)
+{
+    const struct kv_service_machine *runner = kv_service_runner(service);
+    if (service->is_standby) return KV_SERVICE_STANDBY;
+    if (!runner && has_foreign_mount(service)) return KV_SERVICE_HELD;
+    if (service->is_stopped) return runner ? KV_SERVICE_STOPPING : KV_SERVICE_STOPPED;
+    if (!runner || !runner->session || runner->state == KV_MACHINE_PAUSED) return KV_SERVICE_DOWN;
+    if (runner->state == KV_MACHINE_RUNNING) return KV_SERVICE_RUNNING;
+    return runner->state == KV_MACHINE_STARTING ? KV_SERVICE_STARTING : KV_SERVICE_STOPPING;
+}
+
+bool kv_service_is_missing(const struct kv_service *service)
+{
+    const enum kv_service_state state = kv_service_state(service);
+    return !service->is_stopped && !service->is_standby && state != KV_SERVICE_RUNNING && state != KV_SERVICE_HELD;
+}

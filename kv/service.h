@@ -1,0 +1,79 @@
+/* service.h - what the cluster knows of the service of a volume (law 14). From LEVEL_0_14.
+ *
+ * The record says whether the service should run, and what each machine has last reported. It never has a unit or a
+ * command, because every writer of the cluster could then run programs as root on those machines. The volume's lock
+ * (exclusive.h) decides where the service runs, and contender.h has the rules that each machine follows. */
+#ifndef QFS_KV_SERVICE_H
+#define QFS_KV_SERVICE_H
+
+#include "kv/kv.h"
+
+enum { KV_SERVICE_MACHINES_MAX = 16, KV_SERVICE_TEXT_MAX = 255 };
+
+enum kv_service_order { KV_SERVICE_START = 1, KV_SERVICE_STOP, KV_SERVICE_MOVE };
+
+/* From STARTING to STOPPING, a machine is *active*: it may have the service's processes and its address. */
+enum kv_machine_state {
+    KV_MACHINE_WAITING,
+    KV_MACHINE_STARTING,
+    KV_MACHINE_RUNNING,
+    KV_MACHINE_PAUSED, /* Somebody has stopped a unit there. */
+    KV_MACHINE_STOPPING,
+    KV_MACHINE_REMOVED, /* This report deletes the machine, and with the last machine the record. */
+};
+
+struct kv_service_machine {
+    uint64_t id;      /* It is never 0, and survives a reboot. */
+    uint64_t session; /* of its last report; in a reply it is 0 once that session has ended */
+    uint64_t holder;  /* the session of its mount while it is active, and otherwise 0 */
+    enum kv_machine_state state;
+    bool has_failed;           /* It has given up since the last order, and has not run the service since. */
+    struct slice host, reason; /* The reason is why it last gave up. An empty one in a report keeps the old one. */
+};
+
+struct kv_service {
+    uint64_t volume;
+    bool is_stopped;
+    uint64_t preferred; /* The holder leaves for this machine. It is reset when any machine starts. */
+    uint64_t orders;    /* counts them */
+    struct slice name;
+    unsigned count; /* 0 if the volume has no service */
+    struct kv_service_machine machines[KV_SERVICE_MACHINES_MAX];
+
+    /* Only replies have the rest. */
+    struct slice key, holder_name;
+    uint64_t holder;            /* the session that has the volume, or 0 */
+    uint64_t promise_ns;        /* From the time of the query, the holder cannot be evicted for this long. */
+    bool is_mounted, is_silent; /* The holder is a mount; as in struct kv_volume_use. */
+    bool is_unfinished, is_standby;
+};
+
+/* The decoders borrow from their input, and return false if it is malformed. kv_service_next() also does at its end. */
+void kv_service_encode(const struct kv_service *service, struct buf *out);
+bool kv_service_decode(struct slice in, struct kv_service *out);
+bool kv_service_next(struct reader *in, struct kv_service *out);
+void kv_service_machine_encode(const struct kv_service_machine *machine, struct buf *out);
+bool kv_service_machine_decode(struct slice in, struct kv_service_machine *out);
+
+static inline bool kv_machine_is_active(const struct kv_service_machine *m) { return m->holder != 0; }
+/* Returns NULL if the service has no such machine. */
+const struct kv_service_machine *kv_service_find(const struct kv_service *service, uint64_t id);
+/* Returns the machine whose mount has the volume and responds, or NULL. */
+const struct kv_service_machine *kv_service_runner(const struct kv_service *service);
+/* Counts the machines whose contenders have a session. */
+unsigned kv_service_present(const struct kv_service *service);
+
+enum kv_service_state {
+    KV_SERVICE_RUNNING,
+    KV_SERVICE_HELD, /* A mount that belongs to none of its machines has the volume, as one of release 0.13.0 may. */
+    KV_SERVICE_STARTING,
+    KV_SERVICE_STOPPING,
+    KV_SERVICE_STOPPED,
+    KV_SERVICE_STANDBY,
+    KV_SERVICE_DOWN,
+};
+enum kv_service_state kv_service_state(const struct kv_service *service);
+/* Returns whether it should run and does not. */
+bool kv_service_is_missing(const struct kv_service *service);
+
+#endif

@@ -1,0 +1,619 @@
+/* Three machines run the real contender against simulated servers, each with a real lock client as its mount. The units
+ * are a model, which also has systemd's watchdog. Law 14 is checked at every step: at most one machine answers, which
+ * means that it has processes that are not frozen. After each round of faults, one does, and the cluster names it.
+ *
+ * The directed tests add progress, orders, and that an outage without a takeover ends nothing. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+
+#include "kv/contender.h"
+#include "kv/exclusive.h"
+#include "sim/cluster.h"
+
+enum { MACHINES = 3, SERVERS = 3, SEEDS = 6, ROUNDS = 12, STEP_MS = 100, TAKEOVER_MS = 16000, SETTLE_MS = 90000 };
+
+struct machine {
+    char host[8], mount_name[16];
+    unsigned process, mount_process;
+    struct kv_client *client, *mount;
+    struct contender *contender;
+    struct kv_takeover *takeover;
+    struct kv_locks *locks;
+    bool is_closing, is_closed;
+    struct contender_machine state;
+    bool has_processes, is_broken;
+    uint64_t answers_until;
+    unsigned busy_steps, starts;
+};
+
+static struct {
+    struct sim_cluster *cluster;
+    struct machine machines[MACHINES];
+    struct kv_client *tool;
+    struct kv_reply reply;
+    struct buf data;
+    uint64_t volume;
+    unsigned stop_steps; /* that the units take to stop */
+} w;
+
+static struct {
+    unsigned freezes, kills, watchdogs, starts;
+} totals;
+
+static uint32_t below(uint32_t n) { return (uint32_t)prng_below(&w.cluster->rng, n); }
+static struct clock *clock_of(unsigned process) { return sim_clock(w.cluster->world, process); }
+static uint64_t id_of(const struct machine *m) { return (uint64_t)(m - w.machines) + 1; }
+
+static struct kv_client *connect_client(unsigned process, struct kv_client_config config)
+{
+    const char *addrs[SERVERS];
+    for (unsigned i = 0; i < SERVERS; i++) addrs[i] = w.cluster->servers[i].addr;
+    config.addrs = addrs;
+    config.naddrs = SERVERS;
+    config.seed = prng_u64(&w.cluster->rng);
+    config.trace = &w.cluster->trace;
+    sim_kill(w.cluster->world, process);
+    sim_start(w.cluster->world, process);
+    return kv_client_new(sim_net_door(w.cluster->net, process), clock_of(process), &config);
+}
+
+/* ---- the mount ---- */
+
+static void ignore(void *arg) {}
+static bool is_wanted(void *arg) { return true; }
+static void on_lost_lock(void *arg, uint32_t pid, uint64_t handle) {}
+static void send_change(void *m, struct kv_call *call) { kv_call(((struct machine *)m)->mount, call); }
+static void cancel_change(void *m, struct kv_call *call) { kv_cancel(((struct machine *)m)->mount, call); }
+static void on_closed(void *m) { ((struct machine *)m)->is_closed = true; }
+
+static void on_session_lost(void *machine)
+{
+    struct machine *m = machine;
+    if (!m->locks || !kv_locks_session_lost(m->locks)) return;
+    m->state.mount = CONTENDER_MOUNT_ENDED;
+    sim_kill(w.cluster->world, m->mount_process);
+}
+
+static void on_takeover(void *machine, const struct kv_takeover_result *result)
+{
+    struct machine *m = machine;
+    m->takeover = NULL;
+    m->state.mount = result->status ? CONTENDER_MOUNT_ENDED : CONTENDER_MOUNTED;
+    if (result->status) return;
+    m->locks = kv_locks_new(&(struct kv_locks_config){.clock = clock_of(m->mount_process),
+                                                      .client = m->mount,
+                                                      .send = send_change,
+                                                      .cancel = cancel_change,
+                                                      .confirmed = ignore,
+                                                      .lost = on_lost_lock,
+                                                      .arg = m});
+    kv_locks_keep_volume(m->locks, result->volume);
+}
+
+static void start_mount(struct machine *m)
+{
+    const struct kv_client_config config = {
+        .name = m->mount_name, .mount = true, .mount_mode = KV_MOUNT, .session_lost = on_session_lost, .arg = m};
+    m->mount = connect_client(m->mount_process, config);
+    m->state.mount = CONTENDER_MOUNTING;
+    m->takeover = kv_takeover_start(&(struct kv_takeover_config){.clock = clock_of(m->mount_process),
+                                                                 .client = m->mount,
+                                                                 .path = "/apps/db",
+                                                                 .wait_ns = 3600 * NS_PER_S,
+                                                                 .is_wanted = is_wanted,
+                                                                 .done = on_takeover,
+                                                                 .arg = m});
+}
+
+static void drop_locks(struct machine *m)
+{
+    if (m->takeover) kv_takeover_cancel(m->takeover);
+    kv_locks_free(m->locks);
+    m->takeover = NULL;
+    m->locks = NULL;
+}
+
+static void kill_mount(struct machine *m)
+{
+    if (!m->mount) return;
+    sim_kill(w.cluster->world, m->mount_process);
+    drop_locks(m);
+    kv_client_free(m->mount);
+    m->mount = NULL;
+    m->is_closing = m->is_closed = false;
+    m->state.mount = CONTENDER_MOUNT_ENDED;
+}
+
+/* This releases the volume at once. */
+static void close_mount(struct machine *m)
+{
+    if (!m->mount || m->is_closing || !sim_runs(w.cluster->world, m->mount_process)) return;
+    m->is_closing = true;
+    m->state.mount = CONTENDER_MOUNT_ENDED;
+    drop_locks(m);
+    kv_client_close(m->mount, clock_now(clock_of(m->mount_process)) + 2 * NS_PER_S, on_closed, m);
+}
+
+/* ---- the machine, as daemon/service/ drives it ---- */
+
+static void log_line(void *m, const char *text)
+{
+    trace_warn(&w.cluster->trace, "%s: %s", ((struct machine *)m)->host, text);
+}
+
+static void boot(struct machine *m)
+{
+    m->client = connect_client(m->process, (struct kv_client_config){.name = "service", .ttl_ms = CONTENDER_TTL_MS});
+    m->state = (struct contender_machine){.cause = "it is broken"};
+    m->contender = contender_new(&(struct contender_config){.clock = clock_of(m->process),
+                                                            .client = m->client,
+                                                            .machine = id_of(m),
+                                                            .name = "db",
+                                                            .path = "/apps/db",
+                                                            .host = m->host,
+                                                            .mount_name = m->mount_name,
+                                                            .log = log_line,
+                                                            .arg = m});
+}
+
+/* The end of the contender has the same effect, because systemd then kills the rest. */
+static void power_off(struct machine *m)
+{
+    if (!m->contender) return;
+    kill_mount(m);
+    sim_kill(w.cluster->world, m->process);
+    contender_free(m->contender);
+    kv_client_free(m->client);
+    m->contender = NULL;
+    m->has_processes = false;
+    m->answers_until = 0;
+}
+
+static bool answers(const struct machine *m) { return m->has_processes && m->answers_until; }
+
+static void drive_units(struct machine *m, const struct contender_plan *plan)
+{
+    enum contender_units *units = &m->state.units;
+    totals.freezes += answers(m) && !plan->answers_until && plan->units != CONTENDER_KILL;
+    m->answers_until = plan->answers_until;
+    if (plan->units == CONTENDER_KILL) {
+        totals.kills += m->has_processes;
+        m->has_processes = false;
+        *units = CONTENDER_NO_UNITS;
+    } else if (plan->units == CONTENDER_RUN && *units == CONTENDER_NO_UNITS) {
+        m->has_processes = true;
+        m->busy_steps = 0;
+        m->starts++;
+        totals.starts++;
+        *units = CONTENDER_STARTING;
+    } else if (plan->units == CONTENDER_RUN) {
+        if (*units == CONTENDER_STARTING && answers(m) && !below(5)) *units = CONTENDER_RUNNING;
+        if (m->is_broken) *units = CONTENDER_FAILED;
+    } else if (answers(m) && m->busy_steps++ >= w.stop_steps) {
+        m->has_processes = false;
+        *units = CONTENDER_NO_UNITS;
+    }
+}
+
+static void drive(struct machine *m)
+{
+    if (!m->contender) return;
+    /* The watchdog and the kernel's timer may be a second late. */
+    if (answers(m) && clock_now(clock_of(m->process)) > m->answers_until + NS_PER_S) {
+        totals.watchdogs++;
+        power_off(m);
+        return boot(m);
+    }
+    if (!sim_runs(w.cluster->world, m->process)) return;
+    const struct contender_plan plan = contender_step(m->contender, &m->state);
+    drive_units(m, &plan);
+    if (plan.has_mount && m->state.mount == CONTENDER_NO_MOUNT) start_mount(m);
+    if (!plan.has_mount && m->state.mount != CONTENDER_NO_MOUNT) {
+        if (m->has_processes) sim_fail(w.cluster, "%s unmounts under its service", m->host);
+        close_mount(m);
+        if (m->is_closing && !m->is_closed) return;
+        kill_mount(m);
+        m->state.mount = CONTENDER_NO_MOUNT;
+    }
+    if (plan.is_done) power_off(m);
+}
+
+static struct machine *answering(void)
+{
+    struct machine *found = NULL;
+    for (struct machine *m = w.machines; m < w.machines + MACHINES; m++) {
+        if (!answers(m)) continue;
+        if (found) sim_fail(w.cluster, "%s and %s both answer", found->host, m->host);
+        found = m;
+    }
+    return found;
+}
+
+static void run_for(uint64_t ms)
+{
+    for (uint64_t passed = 0; passed < ms; passed += STEP_MS) {
+        sim_sleep(w.cluster, STEP_MS);
+        for (struct machine *m = w.machines; m < w.machines + MACHINES; m++) {
+            drive(m);
+            answering();
+        }
+    }
+}
+
+/* Returns the machine that runs the service, which must not be `former`. */
+static struct machine *await_service(const struct machine *former, uint64_t ms)
+{
+    for (uint64_t passed = 0; passed < ms; passed += STEP_MS) {
+        struct machine *m = answering();
+        if (m && m != former && m->state.units == CONTENDER_RUNNING) return m;
+        run_for(STEP_MS);
+    }
+    sim_fail(w.cluster, "no other machine runs the service after %llu ms", (unsigned long long)ms);
+}
+
+static void cut_off(const struct machine *m, bool on)
+{
+    for (unsigned i = 0; i < 2 * SERVERS; i++) {
+        const unsigned process = i < SERVERS ? m->process : m->mount_process;
+        sim_cut(w.cluster->net, i % SERVERS, process, on);
+        sim_cut(w.cluster->net, process, i % SERVERS, on);
+    }
+}
+
+/* ---- a command ---- */
+
+static void on_tool_reply(struct kv_call *call, const struct kv_reply *reply)
+{
+    w.reply = *reply;
+    buf_clear(&w.data);
+    put_bytes(&w.data, reply->data);
+    call->done = NULL;
+}
+
+static int tool(struct kv_op op)
+{
+    struct kv_call call = {.op = op, .done = on_tool_reply};
+    kv_call(w.tool, &call);
+    for (unsigned passed = 0; call.done; passed += STEP_MS) {
+        if (passed > SETTLE_MS) sim_fail(w.cluster, "%s got no reply", kv_code_name(op.code));
+        run_for(STEP_MS);
+    }
+    return w.reply.status;
+}
+
+static int order(enum kv_service_order what, const struct machine *to)
+{
+    return tool((struct kv_op){.code = KV_SERVICE_ORDER, .ino = w.volume, .mode = what, .off = to ? id_of(to) : 0});
+}
+
+static struct kv_service record(void)
+{
+    struct kv_service service;
+    assert_int_equal(tool((struct kv_op){.code = KV_SERVICE_LIST, .name = slice_str("/apps/db/sub")}), 0);
+    assert_true(kv_service_decode(buf_slice(&w.data), &service));
+    return service;
+}
+
+static void expect_state(enum kv_service_state state, unsigned present)
+{
+    const struct kv_service service = record();
+    assert_int_equal(kv_service_state(&service), state);
+    assert_int_equal(kv_service_present(&service), present);
+    assert_int_equal(kv_service_is_missing(&service), state == KV_SERVICE_DOWN);
+}
+
+static struct machine *start(uint64_t seed)
+{
+    struct sim_options options;
+    sim_options_default(&options, seed);
+    options.title = "services";
+    memset(&w, 0, sizeof w);
+    w.cluster = sim_cluster_new(&options);
+    sim_start_all(w.cluster);
+    w.tool = connect_client(SIM_CLIENT_PROC, (struct kv_client_config){.name = "tool"});
+    assert_int_equal(
+        tool((struct kv_op){.code = KV_MKNOD, .ino = FS_ROOT_INO, .name = slice_str("apps"), .mode = S_IFDIR}), 0);
+    assert_int_equal(tool((struct kv_op){.code = KV_VOLUME_CREATE, .ino = w.reply.attr.ino, .name = slice_str("db")}),
+                     0);
+    w.volume = w.reply.attr.ino;
+    for (unsigned i = 0; i < MACHINES; i++) {
+        struct machine *m = &w.machines[i];
+        m->process = SIM_CLIENT_PROC + 1 + 2 * i;
+        m->mount_process = m->process + 1;
+        snprintf(m->host, sizeof m->host, "host%u", i + 1);
+        snprintf(m->mount_name, sizeof m->mount_name, "host%u:/srv", i + 1);
+        boot(m);
+    }
+    struct machine *first = await_service(NULL, 5000);
+    run_for(2000);
+    expect_state(KV_SERVICE_RUNNING, MACHINES);
+    return first;
+}
+
+static void finish(void)
+{
+    for (struct machine *m = w.machines; m < w.machines + MACHINES; m++) power_off(m);
+    kv_client_free(w.tool);
+    buf_free(&w.data);
+    sim_cluster_free(w.cluster);
+}
+
+static struct machine *next_to(const struct machine *m) { return &w.machines[id_of(m) % MACHINES]; }
+
+/* ---- random faults ---- */
+
+static void inject_fault(struct machine *m)
+{
+    struct sim_world *world = w.cluster->world;
+    switch (below(11)) {
+    case 0:
+        return cut_off(m, true);
+    case 1:
+        return power_off(m);
+    case 2:
+        if (m->contender) sim_pause(world, m->process, true);
+        return;
+    case 3:
+        if (m->mount && sim_runs(world, m->mount_process)) sim_pause(world, m->mount_process, true);
+        return;
+    case 4:
+        return close_mount(m);
+    case 5:
+        return kill_mount(m);
+    case 6:
+        return sim_server_end(w.cluster, (unsigned)(sim_leader(w.cluster) + SERVERS) % SERVERS, SIM_POWER_CUT);
+    case 7:
+        return sim_end_all(w.cluster, SIM_KILLED);
+    case 8:
+        m->is_broken = true;
+        return;
+    case 9:
+        m->state.must_exit = m->state.cannot_stay_frozen = true;
+        return;
+    default:
+        return sim_isolate(w.cluster, below(SERVERS), true);
+    }
+}
+
+static void heal(void)
+{
+    sim_join(w.cluster);
+    sim_heal(w.cluster->net);
+    sim_start_all(w.cluster);
+    for (struct machine *m = w.machines; m < w.machines + MACHINES; m++) {
+        m->is_broken = false;
+        if (m->contender) sim_pause(w.cluster->world, m->process, false);
+        if (m->mount) sim_pause(w.cluster->world, m->mount_process, false);
+        if (m->state.must_exit) power_off(m);
+        if (!m->contender) boot(m);
+    }
+}
+
+static void run_seed(uint64_t seed)
+{
+    struct machine *runner = start(seed);
+    for (unsigned round = 0; round < ROUNDS; round++) {
+        w.stop_steps = below(2) ? below(200) : 0;
+        if (!below(3)) assert_int_equal(order(KV_SERVICE_MOVE, next_to(runner)), 0);
+        for (unsigned faults = 1 + below(3); faults; faults--) {
+            inject_fault(below(4) ? runner : next_to(runner));
+            run_for(below(2) ? below(12000) : 0);
+        }
+        run_for(below(25000));
+        heal();
+        w.stop_steps = 0;
+        run_for(TAKEOVER_MS + TAKEOVER_MS);
+        await_service(NULL, SETTLE_MS);
+        run_for(2000);
+        runner = answering();
+        const struct kv_service service = record();
+        assert_int_equal(kv_service_state(&service), KV_SERVICE_RUNNING);
+        assert_int_equal(kv_service_runner(&service)->id, id_of(runner));
+    }
+    finish();
+}
+
+static void test_one_machine_answers_under_faults(void **state)
+{
+    const char *only = getenv("QFS_SEED"), *count = getenv("QFS_SEEDS");
+    if (only) return run_seed((uint64_t)atoll(only));
+    for (uint64_t seed = 1; seed <= (count ? (uint64_t)atoll(count) : SEEDS); seed++) run_seed(seed);
+    assert_true(count || (totals.freezes && totals.kills && totals.watchdogs && totals.starts > SEEDS * ROUNDS / 2));
+}
+
+/* ---- stories ---- */
+
+static void test_cut_off_machine_freezes_and_is_killed(void **state)
+{
+    struct machine *former = start(1);
+    cut_off(former, true);
+    await_service(former, TAKEOVER_MS);
+    assert_true(former->has_processes);
+    cut_off(former, false);
+    run_for(10000);
+    assert_false(former->has_processes);
+    expect_state(KV_SERVICE_RUNNING, MACHINES);
+    finish();
+}
+
+static void test_unused_outage_ends_nothing(void **state)
+{
+    struct machine *runner = start(2);
+    sim_end_all(w.cluster, SIM_POWER_CUT);
+    run_for(300000);
+    assert_null(answering());
+    sim_start_all(w.cluster);
+    run_for(20000);
+    assert_ptr_equal(answering(), runner);
+    assert_int_equal(runner->starts, 1);
+    expect_state(KV_SERVICE_RUNNING, MACHINES);
+    finish();
+}
+
+static void test_successor_waits_for_a_machine_that_hangs(void **state)
+{
+    struct machine *former = start(3);
+    const unsigned watchdogs = totals.watchdogs;
+    sim_pause(w.cluster->world, former->process, true);
+    close_mount(former);
+    await_service(former, TAKEOVER_MS);
+    assert_int_equal(totals.watchdogs, watchdogs + 1);
+    finish();
+}
+
+static void test_hung_mount_freezes_its_service(void **state)
+{
+    struct machine *former = start(10);
+    sim_pause(w.cluster->world, former->mount_process, true);
+    run_for(9500);
+    assert_null(answering());
+    await_service(former, TAKEOVER_MS);
+    assert_false(former->has_processes);
+    finish();
+}
+
+static void test_orders(void **state)
+{
+    struct machine *first = start(4), *second = next_to(next_to(first));
+    w.stop_steps = 300;
+    assert_int_equal(order(KV_SERVICE_MOVE, second), 0);
+    assert_ptr_equal(await_service(first, 35000), second);
+    w.stop_steps = 0;
+
+    first->is_broken = true;
+    assert_int_equal(order(KV_SERVICE_MOVE, first), 0);
+    run_for(8000);
+    struct kv_service service = record();
+    assert_int_equal(kv_service_state(&service), KV_SERVICE_RUNNING);
+    assert_true(slice_eq(kv_service_find(&service, id_of(first))->reason, slice_str("it is broken")));
+
+    assert_int_equal(order(KV_SERVICE_STOP, NULL), 0);
+    run_for(3000);
+    for (struct machine *m = w.machines; m < w.machines + MACHINES; m++) power_off(m);
+    sim_end_all(w.cluster, SIM_POWER_CUT);
+    heal();
+    run_for(60000);
+    for (unsigned step = 0; step < 20; step++) assert_int_equal(record().holder, 0);
+    assert_null(answering());
+    expect_state(KV_SERVICE_STOPPED, MACHINES);
+    assert_int_equal(order(KV_SERVICE_MOVE, first), -ESRCH);
+    assert_int_equal(order(KV_SERVICE_START, NULL), 0);
+    await_service(NULL, 5000);
+    finish();
+}
+
+static void test_move_to_a_dead_machine_returns(void **state)
+{
+    struct machine *runner = start(5);
+    power_off(next_to(runner));
+    assert_int_equal(order(KV_SERVICE_MOVE, next_to(runner)), 0);
+    run_for(3000);
+    expect_state(KV_SERVICE_DOWN, MACHINES);
+    await_service(NULL, TAKEOVER_MS);
+    run_for(CONTENDER_TTL_MS);
+    expect_state(KV_SERVICE_RUNNING, MACHINES - 1);
+    finish();
+}
+
+static void test_hopeless_service_is_down_and_does_not_spin(void **state)
+{
+    start(6);
+    for (struct machine *m = w.machines; m < w.machines + MACHINES; m++) m->is_broken = true;
+    for (unsigned seconds = 0; seconds < 300; seconds++) {
+        run_for(1000);
+        const struct kv_service service = record();
+        assert_true(kv_service_is_missing(&service));
+    }
+    for (struct machine *m = w.machines; m < w.machines + MACHINES; m++) assert_in_range(m->starts, 4, 10);
+    w.machines[1].is_broken = false;
+    assert_int_equal(order(KV_SERVICE_START, NULL), 0);
+    assert_ptr_equal(await_service(NULL, 10000), &w.machines[1]);
+    finish();
+}
+
+/* Three contenders, a mount and the tool each keep their session. */
+static void test_idle_service_only_keeps_its_sessions(void **state)
+{
+    start(7);
+    record();
+    const uint64_t before = w.reply.index;
+    run_for(60000);
+    record();
+    assert_in_range(w.reply.index - before, 1, MACHINES * 60000 * 3 / CONTENDER_TTL_MS + 10);
+    finish();
+}
+
+static void test_held_volume_keeps_its_path(void **state)
+{
+    start(8);
+    const struct slice apps = slice_str("apps"), other = slice_str("other");
+    const struct kv_op away = {
+        .code = KV_RENAME, .ino = FS_ROOT_INO, .name = apps, .ino2 = FS_ROOT_INO, .name2 = other};
+    struct kv_op exchange = away;
+    exchange.name = other;
+    exchange.name2 = apps;
+    exchange.flags = FS_RENAME_EXCHANGE;
+    assert_int_equal(tool((struct kv_op){.code = KV_MKNOD, .ino = FS_ROOT_INO, .name = other, .mode = S_IFDIR}), 0);
+    assert_int_equal(tool(away), -EBUSY);
+    assert_int_equal(tool(exchange), -EBUSY);
+    assert_int_equal(order(KV_SERVICE_STOP, NULL), 0);
+    run_for(3000);
+    assert_int_equal(tool(away), 0);
+    finish();
+}
+
+static int report(struct kv_service_machine machine)
+{
+    struct buf data = {0};
+    kv_service_machine_encode(&machine, &data);
+    const int status = tool(
+        (struct kv_op){.code = KV_SERVICE_REPORT, .ino = w.volume, .name = slice_str("db"), .data = buf_slice(&data)});
+    buf_free(&data);
+    return status;
+}
+
+static void test_bad_reports_change_nothing(void **state)
+{
+    const struct machine *runner = start(9);
+    const uint64_t stranger = 100;
+    assert_int_equal(report((struct kv_service_machine){.id = id_of(runner)}), -ESTALE); /* from an older session */
+    assert_int_equal(report((struct kv_service_machine){.id = stranger, .holder = 1, .state = KV_MACHINE_RUNNING}),
+                     -ESTALE);
+    assert_int_equal(report((struct kv_service_machine){.id = stranger, .state = KV_MACHINE_RUNNING}), -EINVAL);
+    assert_int_equal(report((struct kv_service_machine){0}), -EINVAL);
+    assert_int_equal(tool((struct kv_op){.code = KV_SERVICE_ORDER, .ino = w.volume, .mode = 9}), -EINVAL);
+    assert_int_equal(tool((struct kv_op){.code = KV_SERVICE_ORDER, .ino = FS_ROOT_INO, .mode = KV_SERVICE_STOP}),
+                     -ENODEV);
+    expect_state(KV_SERVICE_RUNNING, MACHINES);
+    for (uint64_t i = MACHINES; i <= KV_SERVICE_MACHINES_MAX; i++)
+        assert_int_equal(report((struct kv_service_machine){.id = stranger + i}),
+                         i < KV_SERVICE_MACHINES_MAX ? 0 : -EUSERS);
+    assert_int_equal(report((struct kv_service_machine){.id = stranger + MACHINES, .state = KV_MACHINE_REMOVED}), 0);
+    expect_state(KV_SERVICE_RUNNING, KV_SERVICE_MACHINES_MAX - 1);
+    finish();
+}
+
+int main(void)
+{
+    cmocka_set_test_filter(getenv("QFS_ONLY"));
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_cut_off_machine_freezes_and_is_killed),
+        cmocka_unit_test(test_unused_outage_ends_nothing),
+        cmocka_unit_test(test_successor_waits_for_a_machine_that_hangs),
+        cmocka_unit_test(test_hung_mount_freezes_its_service),
+        cmocka_unit_test(test_orders),
+        cmocka_unit_test(test_move_to_a_dead_machine_returns),
+        cmocka_unit_test(test_hopeless_service_is_down_and_does_not_spin),
+        cmocka_unit_test(test_idle_service_only_keeps_its_sessions),
+        cmocka_unit_test(test_held_volume_keeps_its_path),
+        cmocka_unit_test(test_bad_reports_change_nothing),
+        cmocka_unit_test(test_one_machine_answers_under_faults),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
