@@ -143,8 +143,20 @@ static const char *const examples[] = {
     "scrub --rate 50M",
     /* Also name the files that have lost data. */
     "scrub --list-damaged",
-    /* Move the service of the volume db to another machine. */
-    "service move db",
+    /* Let this machine run Debian's PostgreSQL, at an address that moves with it. */
+    "service add db postgresql --mountpoint /var/lib/postgresql --address 192.0.2.50/24",
+    /* See where each service runs. */
+    "service list",
+    /* Move it to the machine host2. */
+    "service move db --to host2",
+    /* Stop it on all machines, as before a rollback. */
+    "service stop db",
+    /* Let it run again. */
+    "service start db",
+    /* Keep this machine from running it. */
+    "service remove db",
+    /* Wait for its volume, as the unit quorumfs-volume@db does. */
+    "service contend db",
     /* Start this machine's node and mount after a suspension. */
     "service resume",
     /* Stop this machine's node and mount, and keep them from starting at boot. */

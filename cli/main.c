@@ -60,7 +60,7 @@ static const struct command commands[] = {
     {.name = "Advanced"},
     {"verify", cmd_verify, "check that several mounts behave like one filesystem"},
     {"node", cmd_node, "run one member of a cluster"},
-    {"service", cmd_service, "suspend or resume this machine, or move a service to another"},
+    {"service", cmd_service, "run services that move between machines, or suspend this machine"},
     {"transfer", cmd_transfer, "transfer leadership to another member: transfer [ID]"},
     {"volume-plugin", cmd_volume_plugin, "provide volumes to Docker, Swarm and Podman"},
     {"pod", cmd_pod, "run a part of the Helm chart"},

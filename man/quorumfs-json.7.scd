@@ -169,6 +169,15 @@ operations
 
 The other fields serve to diagnose the mount itself.
 
+## service list
+
+An array with the *name*, *volume*, *state*, *should\_run*, *host*, *holder* and *machines* of each service. The state
+is *running*, *starting*, *stopping*, *stopped*, *down*, *standby*, or *held* if a mount has the volume that belongs
+to none of the machines.
+
+Each machine has *host*, *state* and *last\_reason*. Its state is *waiting*, *starting*, *running*, *stopping*,
+*paused* if one of its units was stopped, *failed* if it has given up, *silent* if it may be frozen, or *absent*.
+
 ## locks
 
 The JSON object is *{"locks": [...]}*, with the table's columns in lower case, plus *session* and *inode*. *end* is

@@ -14,6 +14,53 @@ quorumfs-service - control the services of a machine and of its volumes
 
 ## service
 
+A service is a set of systemd units that run on whichever machine has their volume. SERVICES.md explains it. *list*,
+*start*, *stop* and *move* work on any machine, and _NAME_ may then also be the path of the volume.
+
+*service add* _NAME_ _UNIT_...
+	Let this machine run the units, and all units that are part of them, whenever it has the volume. They are stopped,
+	and can start in no other way. A missing volume is created. If it has neither files nor a service, it gets a copy of
+	the mount point. The command returns when the service runs on some machine, unless it is stopped. It can be
+	repeated, and an omitted option then keeps its value.
+
+*--mountpoint* _DIR_
+	Where the units keep their data. The default is /srv/_NAME_. The option is required if a unit names a directory
+	in /var/lib.
+
+*--volume* _PATH_
+	The volume, or a directory in it. The default is /_NAME_.
+
+*-o*, *--options* _OPTIONS_
+	Further options of *mount.quorumfs*(8), such as *writeback*.
+
+*--address* _CIDR_
+	An IPv4 or IPv6 address that moves with the service, such as 192.0.2.50/24. It can be given up to eight times.
+
+*service remove* _NAME_
+	Undo *add* on this machine. If it runs the service, that moves away. The volume stays, and the units stay disabled.
+
+*service list* [*--json*]
+	Show the state of each service and of its machines, and why each machine last gave up. *quorumfs-json*(7) describes
+	the states.
+
+*service stop* _NAME_
+	Stop the service until *service start*, also through reboots. The command returns when no machine can answer and
+	the volume is free.
+
+*service start* _NAME_
+	Undo that, and make the machines that have failed try again. The command fails with their reasons if all give up.
+
+*service move* _NAME_ [*--to* _HOST_]
+	Stop the service cleanly, and wait until it runs on another machine. If that machine cannot start it, another
+	does, and the command fails with the cause.
+
+*--wait* _TIME_
+	How long *add*, *start*, *stop* and *move* wait for the units. The default is 10m. The order stays in force afterwards.
+
+*service contend* _NAME_ [*--clean-up*]
+	The program of quorumfs-volume@_NAME_.service. On SIGHUP, it replaces itself with the installed program, and its
+	service keeps running. With *--clean-up*, it kills what a crashed contender has left.
+
 *service suspend* [*--force*]
 	Unmount, stop the node, and keep both from starting at boot. The machine stays a member.
 	The command refuses while programs use the mount, or while a mount
@@ -22,18 +69,50 @@ quorumfs-service - control the services of a machine and of its volumes
 *service resume*
 	Undo that, and restore settings that a purge has deleted.
 
-*service move* _NAME_
-	Stop the services of quorumfs-volume@_NAME_.service on this machine, and wait until another has taken the volume. If
-	none does, they start here again and the command fails. See SERVICES.md.
-
 # EXAMPLES
 
 ; scripts/update-manual writes this section from cli/examples.c, for: service
 
-Move the service of the volume db to another machine:
+Let this machine run Debian's PostgreSQL, at an address that moves with it:
 
 ```
-quorumfs service move db
+quorumfs service add db postgresql --mountpoint /var/lib/postgresql --address 192.0.2.50/24
+```
+
+See where each service runs:
+
+```
+quorumfs service list
+```
+
+Move it to the machine host2:
+
+```
+quorumfs service move db --to host2
+```
+
+Stop it on all machines, as before a rollback:
+
+```
+quorumfs service stop db
+```
+
+Let it run again:
+
+```
+quorumfs service start db
+```
+
+Keep this machine from running it:
+
+```
+quorumfs service remove db
+```
+
+Wait for its volume, as the unit quorumfs-volume@db does:
+
+```
+quorumfs service contend db
 ```
 
 Start this machine's node and mount after a suspension:

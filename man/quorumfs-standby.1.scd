@@ -31,7 +31,7 @@ copies.
 *standby demote* [*--force*]
 	Wait for the changes of write-back mounts, take the snapshot demoted-_DATE_, and refuse all further changes.
 	Print a token for *standby push*, which is valid for a day. Without *--force*, it refuses if some files would not
-	reach a standby.
+	reach a standby, or if a service or another exclusive mount holds a volume.
 
 *standby promote* [*--force*]
 	Make a standby accept changes. Without *--force*, the command refuses unless the switch loses nothing and no other

@@ -20,6 +20,6 @@ if get_option('mount_helper_dir') != ''
   meson.add_install_script('install-mount-helper', get_option('prefix') / get_option('bindir') / 'quorumfs',
     get_option('prefix') / get_option('mount_helper_dir'))
 endif
-install_data('check-unsent', 'common.sh', 'finish-installation', 'hold-volume', 'reload-systemd', 'upgrade-mounts',
+install_data('check-unsent', 'common.sh', 'finish-installation', 'reload-systemd', 'upgrade-mounts',
   'wait-for-mounts', install_dir: get_option('libexecdir') / 'quorumfs')
 subdir('systemd')

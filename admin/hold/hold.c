@@ -86,6 +86,13 @@ static int ask(struct holds *h, struct kv_op op)
 
 /* ---- messages ---- */
 
+void hold_advise_stop(struct slice key, struct buf *out)
+{
+    char *path = str_printf("/%.*s", (int)key.n, (const char *)key.p);
+    buf_printf(out, "; if it is a service, run `quorumfs service stop %s`", text_word(path).text);
+    free(path);
+}
+
 void hold_explain(const struct kv_volume_use *use, struct buf *out)
 {
     const struct text_shown holder = text_show(use->holder);
@@ -95,6 +102,7 @@ void hold_explain(const struct kv_volume_use *use, struct buf *out)
     if (use->session && !use->is_silent) {
         buf_printf(out, "is held by '%s', which is its only writer; make the change there, or stop that first",
                    holder.text);
+        hold_advise_stop(use->key, out);
     } else if (use->is_unfinished) {
         buf_printf(out, "is unfinished: ");
         if (use->advice.n)

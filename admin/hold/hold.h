@@ -34,6 +34,8 @@ int holds_release(struct holds *holds, uint64_t volume);
 int holds_begin(struct holds *holds, uint64_t volume, const char *advice);
 int holds_finish(struct holds *holds, uint64_t volume);
 
+/* Appends the advice to stop the service of the volume with this key, and then a NUL. It starts with a semicolon. */
+void hold_advise_stop(struct slice key, struct buf *out);
 /* Appends a sentence that names the holder and the next step, or says why the volume is unfinished, and then a NUL. */
 void hold_explain(const struct kv_volume_use *use, struct buf *out);
 /* Does that for the volume that contains an inode. Returns false if the cluster does not tell, or if nobody else holds

@@ -18,6 +18,7 @@ monitor_sources = files(
   'problem.c',
   'quotas.c',
   'remedy.c',
+  'services.c',
   'slow.c',
   'space.c',
   'standby.c',

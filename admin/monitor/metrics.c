@@ -9,6 +9,7 @@
 #include "admin/monitor/health.h"
 #include "admin/monitor/placement.h"
 #include "admin/monitor/report.h"
+#include "kv/service.h"
 
 #define US_PER_S 1e6
 
@@ -169,6 +170,22 @@ static void per_volume(FILE *to, const struct metric *m, const struct node_facts
     }
 }
 
+/* Only the leader knows whether a holder is silent. */
+static void per_service(FILE *to, const struct metric *m, const struct node_facts *n)
+{
+    struct kv_service service;
+    for (size_t i = 0; n->status.decoded.leads && i < n->status.volumes.n; i++) {
+        if (!kv_service_decode(n->status.volumes.v[i].service, &service)) continue;
+        unsigned value = kv_service_present(&service);
+        if (strcmp(m->name, "service_running") == 0) value = kv_service_state(&service) == KV_SERVICE_RUNNING;
+        if (strcmp(m->name, "service_down") == 0) value = kv_service_is_missing(&service);
+        begin(to, m, "", n);
+        fputs(",volume=\"", to);
+        put_label(to, n->status.volumes.v[i].path);
+        fprintf(to, "\"} %u\n", value);
+    }
+}
+
 struct disk_writer {
     FILE *to;
     const struct metric *metric;
@@ -266,6 +283,9 @@ static const struct metric metrics[] = {
     {"volume_limit_bytes", "gauge", per_volume, NULL, "The volume's limit on file data."},
     {"volume_used_files", "gauge", per_volume, NULL, "Files and directories in the volume."},
     {"volume_limit_files", "gauge", per_volume, NULL, "The volume's limit on files and directories."},
+    {"service_running", "gauge", per_service, NULL, "1 if the volume's service runs."},
+    {"service_down", "gauge", per_service, NULL, "1 if the volume's service should run and does not."},
+    {"service_machines", "gauge", per_service, NULL, "Machines that run the volume's service or wait for it."},
     {"scrub_running", "gauge", active, NULL, "1 while a scrub is in progress."},
 };
 

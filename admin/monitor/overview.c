@@ -9,6 +9,7 @@
 #include "admin/monitor/outlook.h"
 #include "admin/monitor/placement.h"
 #include "admin/monitor/report.h"
+#include "admin/monitor/services.h"
 #include "admin/monitor/slow.h"
 #include "admin/client/member_name.h"
 #include "admin/monitor/table.h"
@@ -82,6 +83,7 @@ void report_overview(FILE *to, const struct cluster_facts *f, const struct probl
     json_t *root = json_pack("{s:n, s:o, s:[], s:[]}", "leader", "members", members, "mounts", "mount_details");
     problems_set_json(problems, root);
     json_object_set_new(root, "volumes", json_array());
+    json_object_set_new(root, "services", services_json(f));
     json_object_set_new(root, "slow", slow_notes(f));
     json_object_set_new(root, "summary", json_string(health_summary(f).text));
     json_object_set_new(root, "files_outlook", outlook_of_files(f, problems));

@@ -283,6 +283,10 @@ function drawStatus(status, previous) {
   drawDisks(status.members);
   setTable("upkeep", status.members.map(upkeepCells));
   markFaulty("upkeep", status.members.map(m => m.scrub_last_unrepaired));
+  const services = status.services ?? [];
+  const machine = m => `${m.host}: ${m.state}` + (m.state === "failed" ? ` (${m.last_reason})` : "");
+  byId("services").closest("section").hidden = services.length === 0;
+  setTable("services", services.map(s => [s.name, s.volume, s.state, s.host ?? "", s.machines.map(machine).join(", ")]));
   byId("volumes").closest("section").hidden = status.volumes.length === 0;
   setTable("volumes", status.volumes.map(v => [v.path, bytes(v.bytes), bytes(v.max_bytes), count(v.files), count(v.max_files),
     (v.holder ?? "") + (v.holder_silent ? " (silent)" : "")]));

@@ -12,6 +12,7 @@
 #include "admin/monitor/placement.h"
 #include "admin/monitor/quotas.h"
 #include "admin/monitor/remedy.h"
+#include "admin/monitor/services.h"
 #include "kv/proto/limits.h"
 #include "kv/proto/standby.h"
 #include "fs/accounts/marks.h"
@@ -148,7 +149,7 @@ static void check_clone_draft(struct problems *list, const struct status_volume 
     free(target);
 }
 
-static void check_volume(struct problems *list, const struct status_volume *row)
+static void check_volume(struct problems *list, const struct status_volume *row, unsigned members)
 {
     const struct problem_case found = {.kind = "volume", .name = row->exact_path, .advice = ""};
     check_limits(list, PROBLEM_VOLUME_FILLING, found, &row->volume.used, &row->volume.limit);
@@ -157,7 +158,7 @@ static void check_volume(struct problems *list, const struct status_volume *row)
     else if (row->volume.unfinished && (row->holding == STATUS_NO_HOLDER || row->holding == STATUS_HOLDER_GONE))
         PROBLEM_ADD(list, VOLUME_UNFINISHED, .kind = "volume", .name = row->exact_path,
                     .detail = row->advice[0] ? row->advice : "a rollback, restore or clone has not ended");
-    else if (row->holding == STATUS_HOLDER_GONE)
+    else if (!services_check(list, row, members) && row->holding == STATUS_HOLDER_GONE)
         PROBLEM_ADD(list, HOLDER_SILENT, .kind = "volume", .name = row->exact_path, .detail = row->holder);
     if (row->has_public_keys) PROBLEM_ADD(list, KEYS_READABLE, .kind = "volume", .name = row->exact_path);
 }
@@ -380,7 +381,7 @@ static void check_cluster(struct problems *list, const struct cluster_facts *f)
 {
     const struct status *leader = &f->nodes[f->leader].status;
     check_cluster_space(list, f);
-    for (size_t i = 0; i < leader->volumes.n; i++) check_volume(list, &leader->volumes.v[i]);
+    for (size_t i = 0; i < leader->volumes.n; i++) check_volume(list, &leader->volumes.v[i], f->voters);
     for (size_t i = 0; i < leader->accounts.n; i++) check_account(list, leader, &leader->accounts.v[i]);
     if (leader->accounts_omitted)
         PROBLEM_ADD(list, QUOTAS_OMITTED,

@@ -5,7 +5,6 @@ setup_sources = files(
   'disk_change.c',
   'down.c',
   'fstab.c',
-  'handoff.c',
   'host.c',
   'host_directory.c',
   'host_system.c',

@@ -8,6 +8,7 @@
 #include "admin/client/volumes.h"
 #include "admin/client/words.h"
 #include "admin/standby/commands.h"
+#include "base/format.h"
 #include "util/text.h"
 
 #define PUSH_TOKEN_MS ((uint64_t)24 * TOKEN_LIFE_MS) /* The last transfer may be slow. */
@@ -30,6 +31,28 @@ static int refuse_excluded_files(struct own_site *own)
                 "no snapshot has the files of the volume /%s; copy them elsewhere if you need them, and add --force",
                 text_show(entry.key).text);
     buf_free(&entries);
+    return code;
+}
+
+/* A demotion ends the exclusive mounts, so their programs could not save what they have in memory. */
+static int refuse_running_services(struct own_site *own)
+{
+    struct cli_client client;
+    struct kv_volume_holder holder;
+    struct buf holders = {0};
+    cli_client_open(&client, &own->cluster, "standby");
+    int code =
+        site_failed(&own->site, volumes_fetch_holders(&client, SITE_PATIENCE_MS, 0, &holders), "list the holders");
+    cli_client_close(&client);
+    for (struct reader in = reader_of(buf_slice(&holders)); kv_volume_holder_next(&in, &holder);) {
+        char *path = str_printf("/%.*s", (int)holder.key.n, (const char *)holder.key.p);
+        code = fail(EXIT_FAILED,
+                    "the volume /%s is held by '%s', which could save nothing after a demotion; run `quorumfs service "
+                    "stop %s` if it is a service, or else unmount it, or add --force",
+                    text_show(holder.key).text, text_show(holder.mount).text, text_word(path).text);
+        free(path);
+    }
+    buf_free(&holders);
     return code;
 }
 
@@ -72,6 +95,7 @@ int standby_run_demote(struct own_site *own, bool force)
         return fail(EXIT_FAILED, "this cluster has no standby to take over; set one up with `quorumfs token create "
                                  "--standby`, or add --force");
     int code = checks ? refuse_excluded_files(own) : EXIT_OK;
+    if (!code && checks) code = refuse_running_services(own);
     if (!code && checks && site_warn_of_kept_pages(&own->site.handle, "the cluster"))
         code = fail(EXIT_FAILED, "a demoted cluster could never store that data; add --force to give it up");
     if (!code) code = token_create(&own->cluster, &wish, ENROLL_TIMEOUT_MS, &token, &text);

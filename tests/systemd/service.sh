@@ -1,222 +1,227 @@
 # shellcheck shell=bash disable=SC2016,SC2154
-# service.sh - PostgreSQL on quorumfs-volume@.service, set up as SERVICES.md says. It replaces all hosts.
+# service.sh - Debian's PostgreSQL and Redis, set up as SERVICES.md says, under 20 rounds of faults. It replaces all hosts.
 #
-# A client on each host writes to whichever server runs there, also while that host is cut off. Each row has the number
-# after the highest one and the name of its server, so two servers on the volume would acknowledge the same number.
+# A client outside the hosts writes to each service through its moving address. During a partition, so does one on the
+# host that is cut off. QFS_DEADLINE_FACTOR multiplies the 20 s in which a client must get an answer.
 
-UNIT=quorumfs-volume@db
-PSQL="/usr/lib/postgresql/15/bin/psql -XAtq -v ON_ERROR_STOP=1 -U postgres -p 5433"
-acknowledged=$WORK/acknowledged # Each line is NUMBER|HOST|START_OF_THE_SERVER.
-touch "$acknowledged"
+declare -A address=([postgresql]=10.78.0.50 [redis]=10.78.0.51) server
+declare -A unit=([db]=postgresql@15-main [redis]=redis-server)
+CLIENT=$TOP/tests/systemd/service_client.py
+PSQL="runuser -u postgres -- psql -XAtq -v ON_ERROR_STOP=1"
+touch "$WORK"/{postgresql,redis}.log
+ip address add 10.78.0.100/24 dev br0
 
-# block PATTERN prints the first code block of the manual from the line that matches.
-block() { sed -n "\\|$1|,/^\`\`\`\$/{/^\`\`\`\$/q;p}" "$TOP/docs/SERVICES.md"; }
-install_file() { block "^# $2\$" | install -Dm 644 /dev/stdin "$WORK/host$1$2"; }
+# example PATTERN prints the first command of the manual that matches, with this network's addresses.
+example() { grep -m 1 "^$1" "$TOP/docs/SERVICES.md" | sed 's/192\.0\.2\./10.78.0./g'; }
 
-start_client() {
-    cat >"$WORK/host$1/srv/insert.sql" <<S
-insert into t select coalesce(max(n), 0) + 1, $1, extract(epoch from pg_postmaster_start_time()) from t returning * \\watch 0.2
-S
-    nsenter -t "$(init_of "$1")" --all setsid --fork \
-        bash -c "while sleep 0.3; do [ ! -S /run/postgresql/.s.PGSQL.5433 ] || $PSQL -f /srv/insert.sql; done" \
-        2>/dev/null > >(grep --line-buffered '^[0-9]' >>"$acknowledged")
+# start_clients [COMMAND...] leaves their pids in $clients. They end with this script.
+start_clients() {
+    local kind
+    clients=()
+    for kind in postgresql redis; do
+        "$@" setpriv --pdeathsig KILL "$CLIENT" write $kind "${address[$kind]}" "$WORK/$kind.log" &
+        clients+=($!)
+    done
 }
-start() {
-    local n
-    boot "$@"
-    for n; do start_client "$n"; done
-}
-
-last_server() { tail -n 1 "$acknowledged" | cut -d'|' -f2,3; }
-has_rows() { [ "$(wc -l <"$acknowledged")" -ge "$1" ]; }
-has_new_server() { [ "$(last_server)" != "$server" ]; }
-runs_server() { pgrep --ns "$(init_of "$1")" --nslist pid -x postgres; }
+last_server() { tail -n 1 "$WORK/$1.log" | cut -d'|' -f2; }
+has_rows() { [ "$(wc -l <"$WORK/$1.log")" -ge "$2" ]; }
+has_new_server() { [ "$(last_server "$1")" != "${server[$1]}" ]; }
+both_reply() { for kind in postgresql redis; do eventually has_rows $kind $(($(wc -l <"$WORK/$kind.log") + 5)); done; }
+is_complete() { [ "$(on 1 "quorumfs service list" | grep -cE '^  host.: (running|waiting|failed)|: running on')" = 8 ]; }
 runs_only_on() {
     local n
-    for n in "${!nspawn[@]}"; do [ "$n" = "$1" ] || ! runs_server "$n" || return; done
+    for n in "${!nspawn[@]}"; do [ "$n" = "$1" ] || ! pgrep --ns "$(init_of "$n")" --nslist pid -x 'postgres|redis-server' || return; done
 }
-# Waits until one server acknowledges rows and no other exists, and sets $server and $holder.
+# Waits until all hosts are present and one runs both services, and sets $holder and $server.
 settle() {
-    eventually has_rows $(($(wc -l <"$acknowledged") + 5))
-    server=$(last_server) holder=${server%|*}
+    both_reply
+    eventually is_complete
+    holder=$(on 1 "quorumfs service list" | sed -n 's/^db .* running on host//p')
+    on 1 "quorumfs service move redis --to host$holder >/dev/null"
+    both_reply
     eventually runs_only_on "$holder"
+    for kind in postgresql redis; do server[$kind]=$(last_server $kind); done
 }
-waits() { on "$1" "journalctl -b -u $UNIT -o cat -t quorumfs-volume | tail -n 1 | grep '^waiting for the volume'"; }
-all_wait() { for n in 1 2 3; do [ $n = "$holder" ] || eventually waits $n; done; }
-count_log() { on "$1" "journalctl -b -o cat -u $2 | grep -c '$3' || true"; }
+was_shut_down() { expect 0 "was shut down at" on "$1" "grep 'database system was' /var/log/postgresql/*.log | tail -n 1"; }
 
-say "the recipe"
+say "one command on each machine sets up each service"
 for n in 1 2 3; do
     ROOT=postgresql create $n
-    systemctl --quiet --root "$WORK/host$n" mask postgresql.service
+    echo "listen_addresses = '*'" >"$WORK/host$n/etc/postgresql/15/main/conf.d/network.conf"
+    echo "host all all 10.78.0.0/24 trust" >>"$WORK/host$n/etc/postgresql/15/main/pg_hba.conf"
+    printf 'bind *\nprotected-mode no\n' >>"$WORK/host$n/etc/redis/redis.conf"
 done
-start 1 2 3
-for n in 1 2 3; do on $n "dpkg -i new.deb >/dev/null"; done
+boot 1 2 3
+for n in 1 2 3; do on $n "dpkg -i new.deb >/dev/null; test -s /etc/needrestart/conf.d/quorumfs.conf"; done
 on 1 "quorumfs init >/dev/null"
 for n in 2 3; do on $n "quorumfs join $(on 1 "quorumfs token create") >/dev/null"; done
-on 1 "$(block '^quorumfs volume create' | sed -n 1p); $(block '^install -d')" >/dev/null
-on 1 "echo 'create table t (n int primary key, host int, server text)' |
-    runuser -u postgres -- /usr/lib/postgresql/15/bin/postgres --single -D /mnt/quorumfs/db/data >/dev/null"
-on 1 "systemctl start $UNIT"
-eventually on 1 "systemctl is-failed $UNIT; journalctl -u $UNIT | grep 'no service is tied'"
+eventually on 1 "cd /; $PSQL -c 'create table t (n int primary key, server text)'; redis-cli set kept yes"
+expect 2 "add .--mountpoint /var/lib/postgresql" on 1 "quorumfs service add db postgresql"
+expect 2 "add .--mountpoint /var/lib/redis" on 1 "quorumfs service add redis redis-server"
 for n in 1 2 3; do
-    install_file $n /etc/systemd/system/db.service
-    install_file $n /etc/systemd/system/$UNIT.service.d/override.conf
+    expect 0 "^db runs on host1$" on $n "$(example 'quorumfs service add db')"
+    expect 0 "^redis runs on host1$" on $n "$(example 'quorumfs service add redis')"
 done
-on 1 "systemctl add-wants --quiet $UNIT.target db; systemctl enable --quiet --now $UNIT"
+start_clients
 settle
-expect 0 '"writeback": true' on 1 "quorumfs stats --json /srv/db"
-
-say "a move fails without another machine, and the service returns"
-expect 1 "no other machine has taken /db" on 1 "quorumfs service move db"
-eventually has_new_server
-for n in 2 3; do on $n "systemctl enable --quiet db; systemctl enable --quiet --now $UNIT"; done
-settle
-all_wait
+expect 0 '^yes$' on 1 "redis-cli get kept"
+expect 0 '"writeback": true' on 1 "quorumfs stats --json /var/lib/postgresql"
 
 say "a machine that waits finishes its boot, stops at once, and cannot start the service"
 power_off 2
-start 2
-eventually waits 2
-expect 0 '^(running|degraded)$' on 2 "timeout 20 systemctl is-system-running --wait || true"
-expect 1 dependency on 2 "systemctl start db"
-expect 1 "has no volume on this machine" on 2 "quorumfs service move db"
-on 2 "timeout 3 systemctl stop $UNIT; ! pgrep -f 'quorumfs mount.*exclusiv[e]'; systemctl start $UNIT"
+boot 2
+expect 0 '^running$' on 2 "timeout 60 systemctl is-system-running --wait"
+for name in postgresql "${unit[@]}"; do expect 1 dependency on 2 "systemctl start $name"; done
+expect 1 "No space" on 2 "touch /var/lib/redis/dump.rdb"
+on 2 "dpkg-reconfigure -f noninteractive redis-server postgresql-common >/dev/null 2>&1"
 ip link set vb-host2 nomaster
-on 2 "sleep 1; timeout 5 systemctl stop $UNIT; systemctl start $UNIT; sleep 1; timeout 5 systemctl restart $UNIT"
+on 2 "sleep 1; timeout 20 systemctl restart quorumfs-volume@db"
 ip link set vb-host2 master br0
 
-say "the owner restarts and stops the service in place"
-on 1 "systemctl restart db; sleep 3; systemctl stop db; sleep 5; findmnt /srv/db >/dev/null; systemctl start db"
+say "neither an upgrade of the package nor isolate restarts a server"
 settle
-[ "$holder" = 1 ] || die "the service has moved"
-
-say "an upgrade of the package keeps the server, and replaces the mount that waits"
 for n in 1 2; do
-    on $n "dpkg -i new.deb >/dev/null"
+    on $n "dpkg -i new.deb >/dev/null; systemctl isolate multi-user.target"
     eventually on $n 'for pid in $(pgrep -x quorumfs); do test /proc/$pid/exe -ef /usr/bin/quorumfs; done'
     healthy $n
 done
-! has_new_server || die "the upgrade has restarted the server"
+both_reply
+for kind in postgresql redis; do ! has_new_server $kind || die "$kind has restarted"; done
 
-say "one command moves it, although a program keeps the mount busy"
-for _ in 1 2 3; do
-    former=$holder
-    all_wait
-    on "$former" "systemd-run --quiet sh -c 'cd /srv/db; exec sleep 60'; sleep 0.5"
-    expect 0 "^/db is now held by host[^$former]:/srv/db" on "$former" "quorumfs service move db"
-    eventually has_new_server
-    settle
-    [ "$holder" != "$former" ] || die "the old holder has won again"
-    expect 0 "was shut down at" on "$holder" "journalctl -u db | grep 'database system was' | tail -n 1"
-done
+say "the owner restarts a unit in place"
+on 1 "systemctl restart postgresql"
+settle
+[ "$holder" = 1 ] || die "the service has moved"
 
-say "removing the package moves it, and installing the package resumes"
+say "a rollback takes three commands on one machine"
+on 3 "quorumfs snapshot create before-upgrade --volume /db >/dev/null"
+on 1 "cd /; $PSQL -c 'create table mistake ()'"
+expect 1 "quorumfs service stop /db" on 3 "$(example 'quorumfs volume rollback')"
+kill "${clients[@]}"
+on 3 "$(example 'quorumfs service stop'); $(example 'quorumfs volume rollback'); $(example 'quorumfs service start')"
+: >"$WORK/postgresql.log"
+start_clients
+settle
+expect 1 "does not exist" on "$holder" "cd /; $PSQL -c 'table mistake'"
+
+say "removing the package moves the services, and installing the package resumes"
 former=$holder
 on "$former" "dpkg -r quorumfs >/dev/null 2>&1"
-eventually has_new_server
-on "$former" "dpkg -i new.deb >/dev/null; systemctl is-active --quiet $UNIT"
+eventually has_new_server postgresql
+on "$former" "dpkg -i new.deb >/dev/null; systemctl is-active --quiet quorumfs-volume@db"
 healthy "$former"
 settle
 
-say "a service that cannot start lets the others try, without spinning"
-# In turn, it fails to start, it keeps crashing after its start, and its condition does not hold.
-faults=('' '[Service]\nExecStartPre=false' '[Service]\nType=simple\nExecStart=\nExecStart=sh -c "sleep 3; false"\nRestart=always'
-    '[Unit]\nConditionPathExists=/missing')
-fault=/run/systemd/system/db.service.d/fault.conf
-all_wait
-for n in 1 2 3; do
-    on $n "printf '${faults[n]}\n' | install -Dm 644 /dev/stdin $fault; systemctl daemon-reload"
-    tries[n]=$(count_log $n $UNIT 'giving up')
-done
-began=$SECONDS
-on "$holder" "systemctl restart $UNIT"
-has_tried() { [ "$(count_log "$1" $UNIT 'giving up')" -ge $((tries[$1] + $2)) ]; }
-for n in 1 2 3; do eventually has_tried $n 2; done
-for n in 1 2 3; do ! has_tried $n $((3 + (SECONDS - began) / 15)) || die "host$n spins"; done
-on 2 "rm $fault; systemctl daemon-reload"
-eventually has_new_server
+say "a move to a machine that cannot run the service fails with the cause"
+other=$((holder % 3 + 1))
+while IFS='|' read -r cause fault; do
+    on $other "printf '$fault\n' | install -Dm 644 /dev/stdin /run/systemd/system/redis-server.service.d/fault.conf
+        systemctl daemon-reload" </dev/null
+    expect 1 "host$other has given up: $cause" on 1 "quorumfs service move redis --to host$other" </dev/null
+done <<'END'
+redis-server.service has|[Service]\nExecStartPre=/missing
+a condition of redis-server|[Unit]\nConditionPathExists=/missing
+END
+on $other "rm /run/systemd/system/redis-server.service.d/fault.conf; systemctl daemon-reload"
+
+say "a unit that keeps restarting moves"
 settle
-[ "$holder" = 2 ] || die "the service runs on host$holder"
-for n in 1 3; do on $n "rm $fault; systemctl daemon-reload; systemctl restart $UNIT"; done
+for _ in 1 2 3; do
+    eventually on "$holder" "systemctl is-active redis-server; systemctl kill --signal=KILL redis-server"
+    sleep 2
+done
+eventually on 1 "quorumfs service list | grep 'host$holder: .*a unit keeps restarting'"
 
-# ---- the faults. Each ends the server unless it sets $survives, and none gives a command that helps. ----
+# ---- the faults. Each ends the servers unless it sets $survives, and none gives a command that helps. ----
 
-kill_server() { on "$holder" "systemctl kill --kill-whom=main --signal=KILL db"; }
-kill_unit() { on "$holder" "systemctl kill --signal=KILL $UNIT"; }
+now_ms() { echo $((${EPOCHREALTIME/./} / 1000)); }
+# The first reply to a request after $began comes from a new server, unless the old one may survive.
+await_answers() {
+    local kind took limit=$((20000 * ${QFS_DEADLINE_FACTOR:-1}))
+    for kind in postgresql redis; do
+        until took=$(awk -F'|' -v began="$began" -v old="$([ "$survives" != no ] || echo "${server[$kind]}")" \
+            '$3 * 1000 > began && $2 "" != old { printf "%d", $4 * 1000 - began; exit }' "$WORK/$kind.log" | grep .); do
+            [ $(($(now_ms) - began)) -le $((limit + 5000)) ] || die "$kind has not answered in time"
+            sleep 0.5
+        done
+        [ "$took" -le $limit ] || die "$kind has answered only after $took ms"
+        echo "$kind has answered after $took ms"
+    done
+}
+# on_both SCRIPT runs it on the holder with each service's $name and $unit.
+on_both() { on "$holder" "$(for name in db redis; do echo "name=$name unit=${unit[$name]}; $1"; done)"; }
+
+kill_server() { on_both 'systemctl kill --kill-whom=main --signal=KILL $unit'; }
+kill_contender() { on_both 'systemctl kill --signal=KILL quorumfs-volume@$name'; }
 # The mount ends only if it had changes in memory.
 kill_mount() {
-    on "$holder" 'pid=$(cat /run/quorumfs-volume/db/mount.pid); kill -9 $pid; timeout 10 tail --pid $pid -f /dev/null'
+    on_both 'kill -9 $(cat /run/quorumfs-volume/$name/mount.pid)'
     survives=maybe
-}
-kill_mount_and_guard() {
-    on "$holder" 'guard=$(pgrep -x qfs-guard | while read -r pid; do grep -q volume@db /proc/$pid/cgroup && echo $pid; done; true)
-        test -n "$guard"; kill -9 $guard $(cat /run/quorumfs-volume/db/mount.pid)'
 }
 kill_nodes() {
     for n in 1 2 3; do on $n "systemctl kill --signal=KILL quorumfs"; done
     survives=yes
 }
-# Another host must take over within 20 s.
-await_takeover() {
-    local began=${EPOCHREALTIME/./} took
-    until has_new_server; do
-        took=$(((${EPOCHREALTIME/./} - began) / 1000))
-        [ $took -le 20000 ] || die "no other host has acknowledged a row within 20 s"
-        sleep 0.1
-    done
-    echo "another host has acknowledged a row after $took ms"
-}
 partition() {
+    start_clients nsenter -t "$(init_of "$holder")" --net
+    began=$(now_ms)
     ip link set "vb-host$holder" nomaster
-    await_takeover
-    eventually has_rows $(($(wc -l <"$acknowledged") + 10))
-    runs_server "$holder" >/dev/null || die "the old server has not lived to see its host return"
+    await_answers
+    pgrep --ns "$(init_of "$holder")" --nslist pid -x redis-server >/dev/null || die "the old server has not lived until now"
     ip link set "vb-host$holder" master br0
+    eventually on "$holder" '! pgrep -x "redis-server|postgres"'
+    kill "${clients[@]}"
+}
+move() {
+    local to=$((holder % 3 + 1)) keys
+    keys=$(tail -n 1 "$WORK/redis.log" | cut -d'|' -f1)
+    on "$holder" "systemd-run --quiet sh -c 'cd /var/lib/postgresql; exec sleep 60'"
+    for name in db redis; do expect 0 "^$name runs on host$to$" on 3 "quorumfs service move $name --to host$to"; done
+    was_shut_down $to
+    [ "$(on $to "redis-cli get n")" -ge "$keys" ] || die "Redis has not saved its keys"
 }
 reboot_holder() {
     power_off "$holder"
-    start "$holder"
-    eventually has_new_server
-    expect 0 "was shut down at" on "$(last_server | cut -d'|' -f1)" "journalctl -u db | grep 'database system was' | tail -n 1"
+    await_answers
+    boot "$holder"
+    was_shut_down "$(on 1 "quorumfs service start db" | sed 's/.*host//')"
 }
 cut_holder() {
     cut_power "$holder"
-    await_takeover
-    start "$holder"
+    await_answers
+    boot "$holder"
 }
 reboot_all() {
     power_off 1 2 3
-    start 1 2 3
+    boot 1 2 3
+    began=$(now_ms)
 }
 cut_all() {
     cut_power 1 2 3
-    start 3
-    start 1 2
+    boot 3
+    boot 1 2
+    began=$(now_ms)
 }
 
-faults=(kill_server cut_all partition kill_mount reboot_holder kill_unit cut_holder kill_nodes reboot_all kill_mount_and_guard)
+faults=(kill_server cut_all partition kill_mount reboot_holder kill_contender cut_holder kill_nodes reboot_all move)
 for ((round = 0; round < 20; round++)); do
     settle
-    all_wait
     eventually on "$holder" "quorumfs member ok-to-stop $holder"
-    survives=no
-    say "round $((round + 1)): ${faults[round % 10]}, with the server on host$holder"
+    say "round $((round + 1)): ${faults[round % 10]}, with the servers on host$holder"
+    survives=no began=$(now_ms)
     ${faults[round % 10]}
-    [ $survives != no ] || eventually has_new_server
-    eventually has_rows $(($(wc -l <"$acknowledged") + 10))
-    [ $survives != yes ] || ! has_new_server || die "the server has not survived"
+    [[ ${faults[round % 10]} == @(partition|*_holder) ]] || await_answers
+    both_reply
+    for kind in postgresql redis; do [ $survives != yes ] || ! has_new_server $kind || die "$kind has not survived"; done
 done
 
-say "no row is lost, and no two servers have written at once"
+say "no row is lost, and no client has reached two servers at once"
 settle
-cp "$acknowledged" "$WORK/expected"
-on "$holder" "$PSQL -c 'select * from t'" | sort >"$WORK/stored"
-lost=$(sort "$WORK/expected" | comm -23 - "$WORK/stored" | wc -l)
+cut -d'|' -f1,2 "$WORK/postgresql.log" | sort >"$WORK/expected"
+on "$holder" "cd /; $PSQL -c 'table t'" | sort >"$WORK/stored"
+lost=$(comm -23 "$WORK/expected" "$WORK/stored" | wc -l)
 [ "$lost" = 0 ] || die "$lost acknowledged rows are lost"
-sort -c -u -n -t'|' -k1,1 "$WORK/expected" || die "a number was acknowledged twice, or out of order"
-servers=$(cut -d'|' -f2,3 "$WORK/expected" | uniq)
-[ -z "$(sort <<<"$servers" | uniq -d)" ] || die "a server has written after its successor"
-on "$holder" "/usr/lib/postgresql/15/bin/pg_amcheck -U postgres -p 5433 --install-missing --heapallindexed postgres"
-echo "$(wc -l <<<"$servers") servers have acknowledged $(wc -l <"$WORK/expected") rows"
+for kind in postgresql redis; do "$CLIENT" check "$WORK/$kind.log"; done
+on "$holder" "cd /; runuser -u postgres -- /usr/lib/postgresql/15/bin/pg_amcheck --install-missing --heapallindexed postgres"
+echo "PostgreSQL has acknowledged $(wc -l <"$WORK/expected") rows"
 power_off 1 2 3

@@ -55,7 +55,7 @@ PUBLIC = ("admin/backup/undelete/choice.h admin/backup/undelete/mounted.h admin/
           "fs/data/repack.h fs/keys/entry.h fs/keys/entry_name.h fs/keys/reach.h "
           "fs/snapshots/delta.h fs/snapshots/dry_run.h fs/snapshots/omitted.h fs/snapshots/withdrawn.h "
           "fs/varint.h io/disk/store.h io/library.h io/net/warn.h io/sha256.h io/tls/authority.h kv/enroll.h "
-          "kv/exclusive.h kv/pid_lock.h "
+          "kv/contender.h kv/exclusive.h kv/pid_lock.h kv/service.h "
           "kv/gateway/gateway.h kv/handover.h kv/lock_use.h kv/offline.h kv/path.h kv/promise.h kv/proto/close.h "
           "kv/proto/changes.h kv/proto/compression.h kv/proto/file_effect.h kv/proto/kept.h kv/proto/limits.h "
           "kv/proto/first_schedule.h kv/proto/quota.h kv/proto/repack.h kv/proto/unscheduled.h "
@@ -82,6 +82,7 @@ SUBFOLDERS = {
     "kv/store": ". lock proto",
     "kv/client": ". proto",
     "kv/gateway": ". proto",
+    "kv/service": ".",
     "kv/space": ". proto store",
     "kv/server": ". lock proto space store",
     "mount/caller": ".",
@@ -115,10 +116,12 @@ SUBFOLDERS = {
     "cli/lock": ".",
     "cli/mount": ".",
     "cli/mr": ".",
+    "cli/service": ". mount/mount_options.h",
     "cli/setup": ".",
     "cli/volume": ". backup/volume_history.h",
     "daemon/csi": "volume",
     "daemon/pod": "csi volume",
+    "daemon/service": ".",
     "daemon/volume": "",
     "sim/lab": ".",
     "sim/mounts": ".",

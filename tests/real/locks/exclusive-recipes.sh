@@ -1,65 +1,26 @@
 #!/usr/bin/env bash
 # limit: 600
 # writeback: long
-# The recipes of SERVICES.md move PostgreSQL and a QEMU guest to another machine, and stop when the old machine returns. Each machine
-# runs systemd as a user manager that knows only these units. tests/systemd/service.sh boots whole machines.
+# A PostgreSQL that was tied by hand and the QEMU guest of SERVICES.md move to another machine, and stop when the old machine returns.
+# Each machine runs systemd as a user manager that knows only these units. tests/systemd/service.sh boots whole machines.
 # shellcheck disable=SC2016 # The scripts for `on` are expanded on the machines.
-# shellcheck source=tests/real/lib/debian-hosts.sh
-. "$TOP/tests/real/lib/debian-hosts.sh"
-installed /lib/systemd/systemd /usr/lib/postgresql/15/bin/postgres qemu-system-x86_64 as objcopy curl
-
-# The hierarchies in which systemd tracks processes, each with a new group for this case.
-groups=()
-while read -r point type options; do
-    case $type,$options in
-    cgroup2,*) own=$(sed -n 's/^0:://p' /proc/self/cgroup) ;;
-    cgroup,*name=systemd*) own=$(sed -n 's/^[0-9]*:name=systemd://p' /proc/self/cgroup) ;;
-    *) continue ;;
-    esac
-    groups+=("$point${own%/}/quorumfs-test.$$")
-done < <(findmnt -rn -t cgroup,cgroup2 -o TARGET,FSTYPE,OPTIONS)
-mkdir "${groups[@]}" || skip "this case needs control groups"
-teardown() {
-    processes_of "$WORK"/host?.pid | xargs -r kill -9
-    for _ in $(seq 50); do find "${groups[@]}" -depth -type d -delete 2>/dev/null && break; sleep 0.1; done
-}
+# shellcheck source=tests/real/lib/managers.sh
+. "$TOP/tests/real/lib/managers.sh"
+installed /usr/lib/postgresql/15/bin/postgres qemu-system-x86_64 as objcopy curl
 power_on_with_package
 form_cluster >/dev/null 2>&1
-printf '#!/bin/sh\nexec /usr/bin/systemctl --user "$@"\n' | install /dev/stdin /usr/sbin/systemctl
 
-mkdir units
-unit() { sed -n "\|^# /etc/systemd/system/$1$|,/^\`\`\`$/p" "$TOP/docs/SERVICES.md" | sed '$d' | grep .; }
-for type in service target; do
-    sed "s|@libexecdir@/quorumfs|$TOP/packaging|; s/ OPTIONS=/&${MOUNT_OPTIONS:-}/" "$TOP/packaging/systemd/quorumfs-volume@.$type.in" \
-        >"units/quorumfs-volume@.$type"
-done
-unit db.service >units/db.service
-unit vm.service | sed 's/-enable-kvm -m 1G/-m 16M/' >units/vm.service
+install_units "$TOP/packaging"
+printf '%s\n' '[Service]' Type=notify User=postgres 'ExecStartPre=rm -f /srv/db/data/postmaster.pid' \
+    'ExecStart=/usr/lib/postgresql/15/bin/postgres -D /srv/db/data -p 5433' KillMode=mixed KillSignal=SIGINT \
+    TimeoutStartSec=infinity >units/db.service
+sed -n '\|^# /etc/systemd/system/vm.service$|,/^```$/p' "$TOP/docs/SERVICES.md" | sed '$d; s/-enable-kvm -m 1G/-m 16M/' >units/vm.service
 sed 's|@bindir@/||; /^StateDirectory/d' "$TOP/packaging/systemd/quorumfs-volume-plugin.service.in" >units/plugin.service
-sed 's|@bindir@/||' "$TOP/packaging/systemd/quorumfs-generator.in" >generator
-for name in db vm; do
-    mkdir "units/quorumfs-volume@$name.target.wants"
-    ln -s "../$name.service" "units/quorumfs-volume@$name.target.wants"
-done
-on 1 "mkdir -p /etc/systemd/system; cp -a $WORK/units/*.wants /etc/systemd/system; bash $WORK/generator $WORK/units"
-for name in default basic; do echo '[Unit]' >units/$name.target; done
-
-# within_machine N SCRIPT also enters the machine's process ids and shared memory.
-within_machine() {
-    nsenter -t "$(pgrep --parent "$(cat "manager$1")")" --net --mount --uts --pid --ipc env XDG_RUNTIME_DIR=/run/user \
-        PATH="/usr/sbin:$PATH" timeout "$(deadline 120)" bash -ec "cd /; $2"
-}
 for n in 1 2; do
-    in_background $n "systemd$n" "for group in ${groups[*]}; do mkdir \$group/$n; echo \$\$ >\$group/$n/cgroup.procs; done
-        mount -t tmpfs tmpfs /srv; mkdir /srv/db /run/user; install -d -o postgres /run/postgresql; echo \$\$ >$WORK/manager$n
-        ln -s user/quorumfs-volume /run
-        export XDG_RUNTIME_DIR=/run/user SYSTEMD_UNIT_PATH=$WORK/units SYSTEMD_GENERATOR_PATH=/none SYSTEMD_LOG_TARGET=console
-        exec unshare --pid --ipc --fork --kill-child --mount-proc sh -c '/lib/systemd/systemd --user & wait'"
-    until_ok 30 within_machine $n "systemctl is-active default.target"
-    on $n "chmod a+x /run/user/systemd; chmod a+w /run/user/systemd/notify" # as for the system's manager
+    start_manager $n
+    within_machine $n "mkdir /srv/db; install -d -o postgres /run/postgresql; systemctl add-wants --quiet quorumfs-volume@db.target db"
 done
 sql() { within_machine "$1" "runuser -u postgres -- psql -XAtq -v ON_ERROR_STOP=1 -p 5433 -c '$2'"; }
-is_stopped() { ! within_machine "$1" "systemctl is-active ${*:2}" | grep -Ev '^(inactive|failed)$'; }
 
 # The guest keeps incrementing the number in the second sector of its disk.
 as --32 -o guest.o <<'S'
@@ -104,11 +65,12 @@ say "the services start on host1"
 on 1 "$(manual_example SERVICES 'Exclusive volumes'); umount /srv/db"
 until_ok 20 on 1 "quorumfs volume list /mnt/quorumfs/db --json | grep 'holder.: null'"
 on 1 "quorumfs volume create /mnt/quorumfs/vm; cp $WORK/disk.raw /mnt/quorumfs/vm"
-on 1 "$(manual_example SERVICES PostgreSQL)" >/dev/null
-within_machine 1 "systemctl start quorumfs-volume@{db,vm}"
+on 1 "install -d -o postgres -m 700 /mnt/quorumfs/db/data; cd /
+    runuser -u postgres -- /usr/lib/postgresql/15/bin/initdb /mnt/quorumfs/db/data" >/dev/null
+within_machine 1 "systemctl start quorumfs-volume@db; quorumfs service add vm vm.service"
 until_ok 60 sql 1 'create table t as select generate_series(1, 100) n'
 until_ok 60 counts_to 10
-within_machine 2 "systemctl start quorumfs-volume@{db,vm}"
+within_machine 2 "systemctl start quorumfs-volume@db; quorumfs service add vm vm.service"
 expect 1 'dependency' within_machine 2 "systemctl start db"
 
 say "they continue through a crash of the mount process"
@@ -132,11 +94,9 @@ until_ok 100 is_stopped 1 db vm
 [ "$(count)" = "$before" ] || die "the old guest has written"
 
 say "a planned move back"
-is_waiting() { within_machine 1 "! findmnt /srv/$1 && pgrep --full 'exclusive.*/srv/[${1:0:1}]${1:1}$'"; }
-for name in db vm; do
-    until_ok 60 is_waiting $name
-    expect 0 "^/$name is now held by host1:/srv/$name" within_machine 2 "quorumfs service move $name"
-done
+is_present() { [ "$(on 3 "quorumfs service list" | grep -cE 'host1: (waiting|failed)')" = 2 ]; }
+until_ok 60 is_present
+for name in db vm; do expect 0 "^$name runs on host1$" within_machine 2 "quorumfs service move $name"; done
 is_stopped 2 db
 until_ok 60 sql 1 'select 1'
 expect 0 '^102$' sql 1 'select count(*) from t'

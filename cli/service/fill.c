@@ -1,0 +1,131 @@
+/* fill.c - see fill.h. */
+#include "cli/service/fill.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/format.h"
+#include "cli/mount/mount_options.h"
+#include "daemon/service/jobs.h"
+#include "util/file.h"
+#include "util/listing.h"
+#include "util/subprocess.h"
+
+enum { MARK_MODE = 0600, POLL_MS = 50 };
+
+/* A directory that cannot be read counts as having files. */
+static bool has_files(const char *directory)
+{
+    LISTING(files, directory);
+    return listing_next(&files) || (files.err && files.err != -ENOENT);
+}
+
+static void note_hidden_files(const struct fill *fill)
+{
+    notice("the service uses the files that the volume %s already has; those in %s stay hidden", fill->volume,
+           fill->point);
+}
+
+static int clear_but_mark(const char *directory)
+{
+    int err = 0;
+    LISTING(files, directory);
+    while (!err && listing_next(&files)) {
+        char *path = str_printf("%s/%s", directory, files.name);
+        if (strcmp(files.name, SERVICE_FILLING_MARK) != 0) err = file_remove_tree(path);
+        free(path);
+    }
+    return err ? err : files.err;
+}
+
+/* The mark keeps the service from starting on half a copy, and lets a repeated command begin again. */
+static int copy_files(const struct fill *fill, const char *mount)
+{
+    char *mark = str_printf("%s/" SERVICE_FILLING_MARK, mount), *source = str_printf("%s/.", fill->point);
+    const char *const copy[] = {"cp", "--archive", "--", source, mount, NULL};
+    int code = EXIT_OK;
+    if (access(mark, F_OK) == 0 || !has_files(mount)) {
+        notice("copying %s into the volume %s", fill->point, fill->volume);
+        const int fd = open(mark, O_WRONLY | O_CREAT | O_CLOEXEC, MARK_MODE);
+        const bool is_copied = fd >= 0 && clear_but_mark(mount) == 0 && subprocess_run(copy, STDERR_FILENO) == 0 &&
+                               syncfs(fd) == 0 && unlink(mark) == 0 && file_sync_directory(mount) == 0;
+        if (fd >= 0) close(fd);
+        if (!is_copied)
+            code = fail(EXIT_FAILED,
+                        "cannot copy %s into the volume; its units are stopped, so correct the cause and "
+                        "repeat this command",
+                        fill->point);
+    } else {
+        note_hidden_files(fill);
+    }
+    free(mark);
+    free(source);
+    return code;
+}
+
+static bool unmount(const char *directory, const char *pidfile)
+{
+    const char *const line[] = {"umount", "--force", "--lazy", "--no-canonicalize", directory, NULL};
+    if (mount_is_at(directory) && subprocess_run(line, STDERR_FILENO) != 0) return false;
+    while (pidfile_holder(pidfile)) pause_ms(POLL_MS);
+    return true;
+}
+
+/* An exclusive mount lets only one of several machines copy. A command that was killed may have left its own. */
+static int copy_through_mount(const struct fill *fill)
+{
+    char *directory = str_printf("/run/quorumfs-fill-%" PRIx64, hash64(0, fill->volume, strlen(fill->volume)));
+    char *source = str_printf("%s:%s", fill->cluster, fill->volume), *pidfile = str_printf("%s.pid", directory);
+    const char *const line[] = {self_path(),           "mount", "--pidfile", pidfile,   "-o",
+                                "exclusive,writeback", "--",    source,      directory, NULL};
+    int code = EXIT_FAILED;
+    mkdir(directory, S_IRWXU);
+    if (unmount(directory, pidfile) && subprocess_run(line, STDERR_FILENO) == 0) code = copy_files(fill, directory);
+    if (!unmount(directory, pidfile)) code = EXIT_FAILED;
+    unlink(pidfile);
+    rmdir(directory);
+    free(directory);
+    free(source);
+    free(pidfile);
+    return code;
+}
+
+static uid_t local_owner(const struct fill *fill)
+{
+    struct stat st;
+    return stat(fill->point, &st) == 0 ? st.st_uid : 0;
+}
+
+int fill_check(struct orders *o, const struct fill *fill)
+{
+    struct mount_config config;
+    struct fs_attr root;
+    char *options = str_printf("exclusive%s%s", fill->options[0] ? "," : "", fill->options);
+    mount_config_init(&config);
+    int code = mount_config_parse(&config, options, false);
+    if (!code) code = mount_config_finish(&config);
+    free(options);
+    const uid_t owner = local_owner(fill);
+    if (code || !owner || volumes_find(&o->volumes, fill->volume, &root) || !root.uid || root.uid == owner) return code;
+    return fail(EXIT_FAILED,
+                "%s belongs to the user id %u, but the volume %s to %u; give the service's user the same id on every "
+                "machine",
+                fill->point, owner, fill->volume, root.uid);
+}
+
+int fill_volume(struct orders *o, const struct fill *fill)
+{
+    const struct kv_service *s = &o->service;
+    const int err = s->volume ? 0 : volumes_create(&o->volumes, fill->volume, &(struct fs_volume){.exclusive = true});
+    if (err && err != -EEXIST)
+        return fail(EXIT_FAILED, "cannot create the volume %s: %s", fill->volume, volumes_explain(err));
+    char *mark = str_printf("%s/" SERVICE_FILLING_MARK, fill->volume);
+    const bool is_new = (!s->count && !s->holder) || volumes_find(&o->volumes, mark, &(struct fs_attr){0}) == 0;
+    free(mark);
+    /* An empty directory of a package still has the owner that the service needs. */
+    if (is_new && !s->is_standby && (has_files(fill->point) || local_owner(fill))) return copy_through_mount(fill);
+    if (has_files(fill->point)) note_hidden_files(fill);
+    return EXIT_OK;
+}

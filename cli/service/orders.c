@@ -1,0 +1,399 @@
+/* orders.c - see orders.h. */
+#include "cli/service/orders.h"
+
+#include <stdlib.h>
+
+#include "admin/client/member_name.h"
+#include "admin/hold/hold.h"
+#include "admin/monitor/services.h"
+#include "base/format.h"
+
+#include "daemon/service/units.h"
+#include "util/file.h"
+#include "util/text.h"
+
+enum {
+    POLL_MS = 200,
+    GRAB_MS = 1000,  /* A mount that waits for a volume takes it within this time. */
+    IDLE_MS = 40000, /* This outlasts an eviction, and then the head start of a preferred machine that is dead. */
+    PROMISE_MS = KV_LOCK_SILENCE_S * 1000,
+};
+
+int orders_open(struct orders *o, const char *spec, uint64_t wait_ms)
+{
+    *o = (struct orders){.volumes.timeout_ms = SERVICE_CALL_MS, .wait_ms = wait_ms};
+    const int code = cluster_parse("service", spec, &o->cluster);
+    if (!code) cli_client_open(&o->volumes.client, &o->cluster, hold_name("service").text);
+    return code;
+}
+
+void orders_close(struct orders *o)
+{
+    cli_client_close(&o->volumes.client);
+    buf_free(&o->reply);
+}
+
+static uint64_t now_ms(struct orders *o) { return clock_now(io_clock(o->volumes.client.loop)) / NS_PER_MS; }
+
+static void on_rested(struct timer *timer) { io_loop_stop(timer->arg); }
+
+/* The loop keeps the session and its holds alive. */
+static void rest(struct orders *o, uint64_t ms)
+{
+    struct io_loop *loop = o->volumes.client.loop;
+    struct timer timer = {.fire = on_rested, .arg = loop};
+    clock_arm(io_clock(loop), &timer, (now_ms(o) + ms) * NS_PER_MS);
+    io_loop_run(loop);
+    clock_disarm(io_clock(loop), &timer);
+}
+
+/* ---- finding a service ---- */
+
+static int call(struct orders *o, struct kv_op op, struct buf *data)
+{
+    const int status = cli_call(&o->volumes.client, &op, SERVICE_CALL_MS, NULL, data);
+    return status < 0 ? status : 0;
+}
+
+static int load(struct orders *o, struct kv_op op)
+{
+    struct buf reply = {0};
+    const int err = call(o, op, &reply);
+    struct reader in = reader_of(buf_slice(&reply));
+    buf_free(&o->reply);
+    o->reply = reply;
+    if (!kv_service_next(&in, &o->service)) o->service = (struct kv_service){0};
+    return err;
+}
+
+int orders_fetch(struct orders *o, const char *path)
+{
+    return load(o, (struct kv_op){.code = KV_SERVICE_LIST, .name = slice_str(path)});
+}
+
+static int refresh(struct orders *o, uint64_t volume)
+{
+    const int err = load(o, (struct kv_op){.code = KV_SERVICE_LIST, .ino = volume - 1});
+    if (err) return orders_fail(o, err, "");
+    return o->service.volume == volume ? EXIT_OK : fail(EXIT_FAILED, "the service has been removed");
+}
+
+static int fetch_all(struct orders *o, struct buf *all)
+{
+    struct kv_service service;
+    for (struct kv_op op = {.code = KV_SERVICE_LIST};;) {
+        const size_t start = all->n;
+        const int err = call(o, op, all);
+        if (err || all->n == start) return err;
+        struct reader in = reader_of(slice_after(buf_slice(all), start));
+        while (kv_service_next(&in, &service)) op.ino = service.volume;
+        if (in.bad) return QE_FRAME;
+    }
+}
+
+static int refuse_level(struct orders *o)
+{
+    struct cluster_facts *f = xcalloc(1, sizeof *f);
+    struct buf names = {0};
+    facts_ask(o->volumes.client.loop, &o->cluster, f);
+    for (unsigned i = 0; i < f->n; i++) {
+        const char *version = f->nodes[i].status.format_supported;
+        if (f->nodes[i].is_member && (!version || strverscmp(version, level_release(LEVEL_0_14)) < 0))
+            buf_printf(&names, "%s%s", names.n ? ", " : "; upgrade or start ",
+                       member_label(f, f->nodes[i].member.id).text);
+    }
+    fail(EXIT_FAILED, "this command needs release 0.14.0 on every member%s", names.n ? (const char *)names.p : "");
+    buf_free(&names);
+    facts_free(f);
+    free(f);
+    return EXIT_FAILED;
+}
+
+int orders_fail(struct orders *o, int err, const char *name)
+{
+    if (err == -EOPNOTSUPP) return refuse_level(o);
+    if (err == -ETIMEDOUT) return fail(EXIT_UNREACHABLE, NO_ANSWER_TEXT);
+    if (err == -ENODEV || err == -ESRCH)
+        return fail(EXIT_FAILED,
+                    "the cluster knows no service '%s'; see `quorumfs service list`. If its machines were set up with "
+                    "release 0.13.0, upgrade them, and restart their unit quorumfs-volume@",
+                    text_show(slice_str(name)).text);
+    if (err == -ENOTUNIQ)
+        return fail(EXIT_FAILED, "several services have the name '%s'; give the path of the volume instead", name);
+    if (err == -EROFS) return fail(EXIT_FAILED, "a standby runs no services; give this command to its source");
+    return fail(EXIT_FAILED, "the cluster has refused the request: %s", err_text(err));
+}
+
+static int find(struct orders *o, const char *name)
+{
+    struct buf all = {0};
+    struct kv_service service;
+    uint64_t volume = 0;
+    int err = name[0] == '/' ? orders_fetch(o, name) : fetch_all(o, &all);
+    for (struct reader in = reader_of(buf_slice(&all)); !err && kv_service_next(&in, &service);) {
+        if (!slice_eq(service.name, slice_str(name))) continue;
+        if (volume) err = -ENOTUNIQ;
+        volume = service.volume;
+    }
+    buf_free(&all);
+    if (!err && volume) err = load(o, (struct kv_op){.code = KV_SERVICE_LIST, .ino = volume - 1});
+    if (!err && (!o->service.count || (volume && volume != o->service.volume))) return -ESRCH;
+    return !err && o->service.is_standby ? -EROFS : err;
+}
+
+static int refuse_foreign_holder(const struct kv_service *s)
+{
+    return fail(EXIT_FAILED,
+                "the volume /%s is held by '%s', which takes no orders; if that machine runs the service with release "
+                "0.13.0, upgrade it and run `systemctl restart quorumfs-volume@%s` there, or else unmount the volume",
+                text_show(s->key).text, text_show(s->holder_name).text, text_show(s->name).text);
+}
+
+static int find_obedient(struct orders *o, const char *name)
+{
+    const int err = find(o, name);
+    if (err) return orders_fail(o, err, name);
+    return kv_service_state(&o->service) == KV_SERVICE_HELD ? refuse_foreign_holder(&o->service) : EXIT_OK;
+}
+
+static int give(struct orders *o, enum kv_service_order order, uint64_t machine)
+{
+    const struct kv_op op = {.code = KV_SERVICE_ORDER, .ino = o->service.volume, .mode = order, .off = machine};
+    const int err = call(o, op, NULL);
+    return err ? orders_fail(o, err, text_show(o->service.name).text) : refresh(o, op.ino);
+}
+
+static int fail_with_cause(const struct kv_service *s, const char *result)
+{
+    char *cause = service_explain(s);
+    fail(EXIT_FAILED, "the service %s %s: %s", text_show(s->name).text, result, cause);
+    free(cause);
+    return EXIT_FAILED;
+}
+
+/* ---- list ---- */
+
+static void print_service(const struct kv_service *s)
+{
+    const enum kv_service_state state = kv_service_state(s);
+    const struct kv_service_machine *runner = kv_service_runner(s);
+    printf("%s (/%s): %s", text_show(s->name).text, text_show(s->key).text, service_state_name(state));
+    if (state == KV_SERVICE_HELD) printf(" by %s", text_show(s->holder_name).text);
+    if (runner) printf(" on %s", text_show(runner->host).text);
+    putchar('\n');
+    for (unsigned i = 0; i < s->count; i++) {
+        const struct kv_service_machine *m = &s->machines[i];
+        printf("  %s: %s", text_show(m->host).text, service_machine_state_name(s, m));
+        if (m->reason.n) printf("; it last gave up because %s", text_show(m->reason).text);
+        putchar('\n');
+    }
+}
+
+int orders_list(struct orders *o, bool json)
+{
+    struct buf all = {0};
+    struct kv_service service;
+    json_t *list = json_array();
+    const int err = fetch_all(o, &all);
+    for (struct reader in = reader_of(buf_slice(&all)); !err && kv_service_next(&in, &service);) {
+        if (!json) print_service(&service);
+        if (json) json_array_append_new(list, service_json(&service));
+    }
+    if (!err && !json && !all.n) notice("the cluster has no services; `quorumfs service add` sets one up");
+    if (!err && json) put_json(json_incref(list), JSON_INDENT(2) | JSON_PRESERVE_ORDER);
+    json_decref(list);
+    buf_free(&all);
+    return err ? orders_fail(o, err, "") : EXIT_OK;
+}
+
+/* ---- start ---- */
+
+static bool is_hopeless(const struct kv_service *s)
+{
+    for (unsigned i = 0; i < s->count; i++)
+        if (s->machines[i].session && !s->machines[i].has_failed) return s->is_unfinished && !s->holder;
+    return true;
+}
+
+static int await_running(struct orders *o)
+{
+    const struct kv_service *s = &o->service;
+    for (uint64_t began = now_ms(o), busy_at = began;;) {
+        const enum kv_service_state state = kv_service_state(s);
+        if (state == KV_SERVICE_RUNNING && !s->preferred) return EXIT_OK;
+        if (s->is_stopped) return fail(EXIT_FAILED, "the service %s has been stopped", text_show(s->name).text);
+        if (kv_service_runner(s)) busy_at = now_ms(o);
+        if (state == KV_SERVICE_HELD && now_ms(o) > busy_at + PROMISE_MS) return refuse_foreign_holder(s);
+        if (now_ms(o) > busy_at + IDLE_MS || is_hopeless(s)) return fail_with_cause(s, "does not run");
+        if (now_ms(o) > began + o->wait_ms) return fail_with_cause(s, "does not run yet, and its machines keep trying");
+        rest(o, POLL_MS);
+        const int code = refresh(o, s->volume);
+        if (code) return code;
+    }
+}
+
+static int print_runner(const struct kv_service *s)
+{
+    printf("%s runs on %s\n", text_show(s->name).text, text_show(kv_service_runner(s)->host).text);
+    return EXIT_OK;
+}
+
+int orders_await_start(struct orders *o)
+{
+    const int code = await_running(o);
+    return code ? code : print_runner(&o->service);
+}
+
+int orders_start(struct orders *o, const char *name)
+{
+    int code = find_obedient(o, name);
+    if (!code) code = give(o, KV_SERVICE_START, 0);
+    return code ? code : orders_await_start(o);
+}
+
+/* ---- stop ---- */
+
+static bool has_active_machine(const struct kv_service *s)
+{
+    for (unsigned i = 0; i < s->count; i++)
+        if (kv_machine_is_active(&s->machines[i])) return true;
+    return false;
+}
+
+/* A silent holder may still run, so this takes the volume and waits as a successor does (kv/contender.h). */
+static int make_sure_of_stop(struct orders *o)
+{
+    const uint64_t volume = o->service.volume;
+    struct holds *holds = holds_new(o->volumes.client.loop, o->volumes.client.kv, SERVICE_CALL_MS);
+    int code = EXIT_OK;
+    if (holds_take(holds, volume)) code = fail(EXIT_FAILED, "the service may still run: %s", holds_why(holds));
+    const uint64_t taken_at = now_ms(o);
+    while (!code && !(code = refresh(o, volume)) && has_active_machine(&o->service) &&
+           now_ms(o) < taken_at + PROMISE_MS)
+        rest(o, POLL_MS);
+    if (!code && holds_release(holds, volume)) code = fail(EXIT_FAILED, "cannot free the volume: %s", holds_why(holds));
+    holds_free(holds);
+    return code;
+}
+
+int orders_stop(struct orders *o, const char *name)
+{
+    const struct kv_service *s = &o->service;
+    const uint64_t began = now_ms(o);
+    int code = find_obedient(o, name);
+    if (!code) code = give(o, KV_SERVICE_STOP, 0);
+    for (uint64_t busy_at = began; !code && s->is_stopped && s->is_mounted && !s->is_silent;) {
+        if (kv_service_state(s) == KV_SERVICE_HELD) break;
+        if (kv_service_runner(s)) busy_at = now_ms(o);
+        if (now_ms(o) > min_u64(began + o->wait_ms, busy_at + IDLE_MS))
+            return fail_with_cause(s, "has not stopped yet");
+        rest(o, POLL_MS);
+        code = refresh(o, s->volume);
+    }
+    if (!code && s->is_stopped && (s->is_silent || has_active_machine(s))) code = make_sure_of_stop(o);
+    /* The cluster does not know a machine that waits with release 0.13.0. */
+    if (!code) rest(o, GRAB_MS);
+    if (!code) code = refresh(o, s->volume);
+    if (!code && kv_service_state(s) == KV_SERVICE_HELD) code = refuse_foreign_holder(s);
+    if (!code && !s->is_stopped) code = fail(EXIT_FAILED, "somebody has started the service again");
+    if (!code) printf("%s is stopped\n", text_show(s->name).text);
+    return code;
+}
+
+/* ---- move ---- */
+
+char *orders_held_here(const char *name)
+{
+    char *path = str_printf("/run/quorumfs-volume/%s/held", name), *held = file_read_text(path);
+    free(path);
+    return held;
+}
+
+static int find_holder(struct orders *o, char *path, struct text_shown *name)
+{
+    struct buf entry = {0}, holders = {0};
+    struct kv_volume found = {0};
+    struct kv_volume_holder holder;
+    int err;
+    while ((err = volumes_fetch_one(&o->volumes, path, &entry, &found)) == -ENODEV && strrchr(path, '/')) {
+        *strrchr(path, '/') = '\0';
+        buf_clear(&entry);
+    }
+    if (!err) err = volumes_fetch_holders(&o->volumes.client, SERVICE_CALL_MS, found.volume.id, &holders);
+    struct reader in = reader_of(buf_slice(&holders));
+    const bool is_held = kv_volume_holder_next(&in, &holder) && holder.volume == found.volume.id;
+    *name = text_show(is_held ? holder.mount : slice_str(""));
+    buf_free(&entry);
+    buf_free(&holders);
+    return err ? orders_fail(o, err, path) : EXIT_OK;
+}
+
+/* If the cluster cannot give this machine an order, a restart of its unit lets the others go first. */
+static int move_by_restart(struct orders *o, const char *name, char *path)
+{
+    struct text_shown former, holder = {""};
+    int code = find_holder(o, path, &former);
+    if (!code && !unit_control("restart", units_contender(name).text)) code = EXIT_FAILED;
+    for (const uint64_t began = now_ms(o); !code && !holder.text[0] && now_ms(o) < began + IDLE_MS;) {
+        rest(o, POLL_MS);
+        code = find_holder(o, path, &holder);
+    }
+    if (code) return code;
+    if (!holder.text[0] || strcmp(holder.text, former.text) == 0)
+        return fail(EXIT_FAILED, "no other machine has taken %s, so its service starts here again", path);
+    printf("%s is now held by %s, where its service is starting\n", path, holder.text);
+    return EXIT_OK;
+}
+
+/* Without a host, it prefers a machine that has not failed. */
+static const struct kv_service_machine *choose_machine(const struct kv_service *s, const char *host)
+{
+    const struct kv_service_machine *chosen = NULL;
+    for (unsigned i = 0; i < s->count; i++) {
+        const struct kv_service_machine *m = &s->machines[i];
+        if (!m->session || (host ? !slice_eq(m->host, slice_str(host)) : kv_machine_is_active(m))) continue;
+        if (!chosen || (chosen->has_failed && !m->has_failed)) chosen = m;
+    }
+    return chosen;
+}
+
+static int move_by_order(struct orders *o, const char *host)
+{
+    const struct kv_service *s = &o->service;
+    const struct kv_service_machine *chosen = choose_machine(s, host), *runner = kv_service_runner(s);
+    const struct text_shown name = text_show(s->name);
+    if (s->is_stopped)
+        return fail(EXIT_FAILED, "%s is stopped; first run `quorumfs service start %s`", name.text, name.text);
+    if (!chosen)
+        return fail(EXIT_FAILED, "%s%s for %s, so nothing was stopped; `quorumfs service list` shows its machines",
+                    host ? text_show(slice_str(host)).text : "no other machine", host ? " does not wait" : " waits",
+                    name.text);
+    const uint64_t former = runner ? runner->id : 0, target = chosen->id;
+    int code = give(o, target == former ? KV_SERVICE_START : KV_SERVICE_MOVE, target);
+    if (!code) code = await_running(o);
+    if (code) return code;
+    runner = kv_service_runner(s);
+    chosen = kv_service_find(s, target);
+    if (runner->id == target || (!host && runner->id != former)) return print_runner(s);
+    return fail(EXIT_FAILED, "%s runs on %s, because %s %s%s", name.text, text_show(runner->host).text,
+                chosen ? text_show(chosen->host).text : "the other machine",
+                chosen && chosen->has_failed ? "has given up: " : "has not taken it",
+                chosen && chosen->has_failed ? text_show(chosen->reason).text : "");
+}
+
+int orders_move(struct orders *o, const char *name, const char *host)
+{
+    const int err = find(o, name);
+    const bool obeys = !err && kv_service_state(&o->service) != KV_SERVICE_HELD;
+    char *held = obeys || host || err == -ETIMEDOUT ? NULL : orders_held_here(name);
+    char *path = held ? strchr(held, '\n') : NULL;
+    int code;
+    if (path)
+        code = move_by_restart(o, name, strtok(path, "\n"));
+    else if (err)
+        code = orders_fail(o, err, name);
+    else
+        code = obeys ? move_by_order(o, host) : refuse_foreign_holder(&o->service);
+    free(held);
+    return code;
+}

@@ -1,0 +1,38 @@
+/* orders.h - `quorumfs service list`, `start`, `stop` and `move`. Functions print their errors and return exit codes.
+ */
+#ifndef QFS_CLI_SERVICE_ORDERS_H
+#define QFS_CLI_SERVICE_ORDERS_H
+
+#include "admin/client/volumes.h"
+#include "kv/service.h"
+
+#define SERVICE_CALL_MS 30000U
+
+struct orders {
+    struct cluster cluster;
+    struct volumes volumes;
+    uint64_t wait_ms; /* for the units to start or stop */
+    struct buf reply;
+    struct kv_service service; /* It borrows from `reply`. */
+};
+
+/* `spec` is as for cluster_parse(). Only a success must be closed. */
+int orders_open(struct orders *o, const char *spec, uint64_t wait_ms);
+void orders_close(struct orders *o);
+/* Loads the service of the volume that contains a path. It prints nothing, and returns 0 or a negative error. */
+int orders_fetch(struct orders *o, const char *path);
+/* Explains the error of a call. */
+int orders_fail(struct orders *o, int err, const char *name);
+/* Waits until the loaded service runs, and says where. */
+int orders_await_start(struct orders *o);
+
+/* A name may also be the path of the volume. `host` may be NULL. */
+int orders_list(struct orders *o, bool json);
+int orders_start(struct orders *o, const char *name);
+int orders_stop(struct orders *o, const char *name);
+int orders_move(struct orders *o, const char *name, const char *host);
+
+/* Returns the cluster and the volume that a local contender holds, as two lines, or NULL. The caller frees it. */
+char *orders_held_here(const char *name);
+
+#endif

@@ -1,0 +1,123 @@
+/* service.c - the options of `quorumfs service`. */
+#include <stdlib.h>
+
+#include "admin/setup/setup.h"
+#include "cli/options.h"
+#include "cli/service/tie.h"
+#include "daemon/service/contend.h"
+
+#define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.:-\\"
+
+enum { DEFAULT_WAIT_MS = 10 * 60 * 1000, NAME_BYTES_MAX = 200 };
+
+struct service_args {
+    struct tie_request tie;
+    const char *host;
+    bool force, json, cleans_up;
+};
+
+static const char *take_address(void *addresses, const char *value)
+{
+    const bool is_valid = value[0] && moving_addresses_parse(addresses, value);
+    return is_valid ? NULL : "one of at most 8 addresses of hosts, such as 192.0.2.50/24 or 2001:db8::50/64";
+}
+
+#define FIELD(member) OPTION_FIELD(struct service_args, member)
+
+static const struct option_row options[] = {
+    {"--mountpoint DIR", OPTION_PATH, FIELD(tie.point), "where the units keep their data (default: /srv/NAME)",
+     .verbs = "add"},
+    {"--volume PATH", OPTION_PATH, FIELD(tie.volume), "the volume in the cluster (default: /NAME)", .verbs = "add"},
+    {"-o, --options OPTIONS", OPTION_TEXT, FIELD(tie.options), "mount options, such as writeback", .verbs = "add",
+     .once = true},
+    {"--address CIDR", OPTION_CALL, FIELD(tie.addresses),
+     "an IP address that moves with the service; it can be repeated", .call = take_address, .verbs = "add"},
+    {"--to HOST", OPTION_PATH, FIELD(host), "the machine that is to run the service (default: any that waits)",
+     .verbs = "move"},
+    {"--wait TIME", OPTION_TIME, FIELD(tie.wait_ms), "how long the units may take to start or stop (default: 10m)",
+     .verbs = "add start stop move"},
+    {"--json", OPTION_ON, FIELD(json), "print JSON", .verbs = "list"},
+    {"--force", OPTION_ON, FIELD(force),
+     "unmount even if programs use the mount; it loses its unsaved changes and kept pages", .verbs = "suspend"},
+    {"--clean-up", OPTION_ON, FIELD(cleans_up), "kill what a crashed contender has left running", .verbs = "contend"},
+    OPTION_CLUSTER_ROWS(FIELD(tie.cluster), .verbs = "add list start stop move"),
+    OPTION_IDENTITY,
+    {0},
+};
+
+enum verb { ADD, REMOVE, START, STOP, MOVE, CONTEND, LIST, SUSPEND, RESUME };
+
+static const struct command_line command_line = {
+    .name = "service",
+    .usage = "usage: quorumfs service add NAME UNIT... [OPTIONS]\n"
+             "       quorumfs service remove NAME\n"
+             "       quorumfs service list [--json]\n"
+             "       quorumfs service start NAME\n"
+             "       quorumfs service stop NAME\n"
+             "       quorumfs service move NAME [--to HOST]\n"
+             "       quorumfs service suspend [--force]\n"
+             "       quorumfs service resume\n"
+             "       quorumfs service contend NAME\n"
+             "\n"
+             "  add       let this machine run the units whenever it has the volume\n"
+             "  remove    undo that, and keep the volume\n"
+             "  list      show where each service runs, and which machines wait\n"
+             "  start     let a stopped or failed service run again\n"
+             "  stop      stop it on all machines, and free its volume\n"
+             "  move      hand it to another machine\n"
+             "  suspend   unmount, stop the node, and keep both from starting at boot\n"
+             "  resume    undo that, and restore missing settings\n"
+             "  contend   the program of the unit quorumfs-volume@NAME\n"
+             "\n"
+             "list, start, stop and move work on any machine. A suspended machine stays a\n"
+             "member. Removing the package suspends it, and installing it again resumes it.\n",
+    .options = options,
+    .verbs = "add remove start stop move contend list suspend resume",
+    .operands = OPERANDS_ANY,
+};
+
+static bool is_instance(const char *name)
+{
+    return name[0] && name[0] != '.' && strlen(name) <= NAME_BYTES_MAX && !name[strspn(name, NAME_CHARACTERS)];
+}
+
+/* On the machine that runs the service, a move needs no -C. */
+static int run_order(const struct service_args *args, enum verb verb, const char *name)
+{
+    struct orders orders;
+    char *held = verb == MOVE && !args->tie.cluster && is_instance(name) ? orders_held_here(name) : NULL;
+    int code = orders_open(&orders, held ? strtok(held, "\n") : args->tie.cluster, args->tie.wait_ms);
+    free(held);
+    if (code) return code;
+    if (verb == LIST) code = orders_list(&orders, args->json);
+    if (verb == START) code = orders_start(&orders, name);
+    if (verb == STOP) code = orders_stop(&orders, name);
+    if (verb == MOVE) code = orders_move(&orders, name, args->host);
+    orders_close(&orders);
+    return code;
+}
+
+int cmd_service(int argc, char **argv)
+{
+    struct service_args args = {.tie.wait_ms = DEFAULT_WAIT_MS};
+    struct parsed_line parsed;
+    const int code = options_parse(&command_line, argc, argv, &args, &parsed);
+    if (code) return code;
+    const enum verb verb = parsed.verb;
+    const char *name = parsed.count ? parsed.operands[0] : "";
+    if (verb >= LIST && parsed.count) return usage_error("service", "%s takes no argument", parsed.verb_name);
+    if (verb < LIST && !name[0]) return usage_error("service", "%s needs a NAME", parsed.verb_name);
+    if (verb != ADD && parsed.count > 1) return options_refuse_operand(&parsed, 1);
+    if (verb == SUSPEND) return setup_suspend(args.force);
+    if (verb == RESUME) return setup_resume();
+    if (verb == CONTEND) return args.cleans_up ? service_clean_up(name) : service_contend(name);
+    if (verb != ADD && verb != REMOVE) return run_order(&args, verb, name);
+    if (!is_instance(name))
+        return usage_error("service", "NAME may have only letters, digits and the characters _.:-, such as db");
+    if (verb == REMOVE) return tie_remove(name);
+    if (parsed.count < 2) return usage_error("service", "add needs at least one UNIT after the NAME");
+    args.tie.name = name;
+    args.tie.units = parsed.operands + 1;
+    args.tie.unit_count = (size_t)parsed.count - 1;
+    return tie_add(&args.tie);
+}

@@ -1,0 +1,412 @@
+/* tie.c - see tie.h. */
+#include "cli/service/tie.h"
+
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "admin/client/address.h"
+#include "admin/client/host/mount_table.h"
+#include "base/affix.h"
+#include "base/format.h"
+#include "cli/service/fill.h"
+#include "daemon/service/contend.h"
+#include "daemon/service/jobs.h"
+#include "util/file.h"
+#include "util/listing.h"
+#include "util/text.h"
+
+#define UNIT_DIRECTORY  "/etc/systemd/system"
+#define STATE_DIRECTORY "/var/lib/"
+
+enum { DIRECTORY_MODE = 0755, FILE_MODE = 0644, POLL_MS = 200 };
+
+enum { CLUSTER, VOLUME, MOUNTPOINT, OPTIONS, ADDRESSES, SETTINGS };
+static const char *const variables[SETTINGS] = {"CLUSTER=", "VOLUME=", "MOUNTPOINT=", "OPTIONS=", "ADDRESSES="};
+
+struct tie {
+    const struct tie_request *request;
+    struct orders orders;
+    struct unit_list named, all; /* The second includes the parts, and the units of an earlier `add`. */
+    char volume[PATH_MAX], point[PATH_MAX];
+    char *settings[SETTINGS];
+    bool is_held; /* This machine runs the service. */
+    bool has_new_units;
+};
+
+static char *settings_path(const char *name)
+{
+    return str_printf(UNIT_DIRECTORY "/%s.d/add.conf", units_contender(name).text);
+}
+
+static int check_manager(const char *verb)
+{
+    if (geteuid() != 0) return fail(EXIT_FAILED, "only root can run `quorumfs service %s`", verb);
+    return access("/run/systemd/system", F_OK) == 0 ? EXIT_OK : fail(EXIT_FAILED, "this machine does not run systemd");
+}
+
+/* Returns a variable of the contender, for the caller to free. */
+static char *setting_of(const char *name, unsigned setting)
+{
+    const char *variable = variables[setting];
+    struct unit_list words = {0};
+    const char *value = "";
+    unit_list_parse(&words, unit_value(units_contender(name).text, "Environment").text);
+    for (size_t i = 0; i < words.n; i++)
+        if (str_starts_with(words.v[i], variable)) value = words.v[i] + strlen(variable);
+    char *copy = str_printf("%s", value);
+    unit_list_free(&words);
+    return copy;
+}
+
+/* ---- checks ---- */
+
+static bool has_type(const char *unit, const char *suffix) { return slice_ends_with(slice_str(unit), suffix); }
+
+static int name_unit(struct tie *t, const char *given)
+{
+    const struct text_shown shown = text_show(slice_str(given));
+    if (strpbrk(given, "*?[") || strcmp(unit_value(given, "LoadState").text, "loaded") != 0)
+        return fail(EXIT_FAILED, "systemd cannot load a unit '%s'; see `systemctl status`", shown.text);
+    const struct unit_value id = unit_value(given, "Id");
+    if (strcmp(unit_value(id.text, "Transient").text, "yes") == 0 || !unit_value(id.text, "FragmentPath").text[0])
+        return fail(EXIT_FAILED, "%s has no unit file, so it cannot be started again", id.text);
+    if (str_starts_with(id.text, "quorumfs"))
+        return fail(EXIT_FAILED, "%s belongs to quorumfs, and must run on every machine", id.text);
+    unit_list_add(&t->named, id.text);
+    t->has_new_units |= !unit_list_has(&t->all, id.text);
+    unit_list_add(&t->all, id.text);
+    return EXIT_OK;
+}
+
+/* What a target merely wants would keep running when the service leaves. */
+static int check_unit(const struct tie *t, const char *unit)
+{
+    struct unit_list bonds = {0}, wanted = {0};
+    int code = EXIT_OK;
+    unit_list_parse(&bonds, unit_value(unit, "BindsTo").text);
+    for (size_t i = 0; !code && i < bonds.n; i++)
+        if (str_starts_with(bonds.v[i], "quorumfs-volume@") &&
+            strcmp(bonds.v[i], units_target(t->request->name).text) != 0)
+            code =
+                fail(EXIT_FAILED, "%s already belongs to %s, and a unit can follow only one volume", unit, bonds.v[i]);
+    if (has_type(unit, ".target")) {
+        unit_list_parse(&wanted, unit_value(unit, "Wants").text);
+        unit_list_parse(&wanted, unit_value(unit, "Requires").text);
+    }
+    for (size_t i = 0; !code && i < wanted.n; i++)
+        if (has_type(wanted.v[i], ".service") && !unit_list_has(&t->all, wanted.v[i]))
+            code = fail(EXIT_FAILED, "%s starts %s, which is no part of it; name that unit too", unit, wanted.v[i]);
+    unit_list_free(&bonds);
+    unit_list_free(&wanted);
+    return code;
+}
+
+static int find_units(struct tie *t)
+{
+    int code = EXIT_OK;
+    if (!units_control("daemon-reload", NULL)) return EXIT_FAILED;
+    if (strcmp(unit_value(units_contender(t->request->name).text, "LoadState").text, "loaded") != 0)
+        return fail(EXIT_FAILED, "systemd lacks the unit quorumfs-volume@.service; install the package of quorumfs");
+    if (!units_add_tied(&t->all, t->request->name)) return EXIT_FAILED;
+    for (size_t i = 0; !code && i < t->request->unit_count; i++) code = name_unit(t, t->request->units[i]);
+    if (!code && !units_add_parts(&t->all)) code = EXIT_FAILED;
+    for (size_t i = 0; !code && i < t->all.n; i++) code = check_unit(t, t->all.v[i]);
+    return code;
+}
+
+/* A unit that keeps its data elsewhere would run with other data on each machine. */
+static int refuse_local_data(const struct tie *t, const char *unit)
+{
+    static const char *const properties[] = {"RequiresMountsFor", "ReadWritePaths"};
+    struct unit_list paths = {0};
+    int code = EXIT_OK;
+    for (size_t i = 0; i < sizeof properties / sizeof *properties; i++)
+        unit_list_parse(&paths, unit_value(unit, properties[i]).text);
+    for (size_t i = 0; !code && i < paths.n; i++) {
+        const char *path = paths.v[i] + strspn(paths.v[i], "-+");
+        if (!str_starts_with(path, STATE_DIRECTORY) || kv_path_contains(slice_str(t->point), slice_str(path))) continue;
+        const int length = (int)(strlen(STATE_DIRECTORY) + strcspn(path + strlen(STATE_DIRECTORY), "/"));
+        code = fail(EXIT_USAGE,
+                    "%s seems to keep its data in %.*s, which would not move; add `--mountpoint %.*s`, or "
+                    "`--mountpoint %s` if you have configured it for that directory",
+                    unit, length, path, length, path, t->point);
+    }
+    unit_list_free(&paths);
+    return code;
+}
+
+static bool is_system_directory(const char *point)
+{
+    return text_word_position("/boot /dev /etc /proc /run /sys /tmp /usr /var /var/lib /var/log", point) >= 0;
+}
+
+static int choose_paths(struct tie *t)
+{
+    const struct tie_request *r = t->request;
+    char *volume = r->volume ? str_printf("%s", r->volume) : setting_of(r->name, VOLUME);
+    char *point = r->point ? file_absolute(r->point) : setting_of(r->name, MOUNTPOINT);
+    struct mount_entry other;
+    struct stat st;
+    int code = EXIT_OK;
+    if (!cluster_path_normalize(volume, t->volume) || !t->volume[0])
+        code = usage_error("service", "--volume needs a directory of the cluster, such as /db");
+    if (!code && (!service_resolve_point(point, t->point) || is_system_directory(t->point)))
+        code = usage_error("service", "--mountpoint needs a directory that only this service uses");
+    free(volume);
+    free(point);
+    const bool is_in_mount = !code && mount_table_find(t->point, &other);
+    if (is_in_mount && !t->is_held)
+        code = fail(EXIT_FAILED, "%s is in the mount %s; unmount that, or choose another --mountpoint", t->point,
+                    other.point);
+    if (!code && !is_in_mount && lstat(t->point, &st) == 0 && !S_ISDIR(st.st_mode))
+        code = fail(EXIT_FAILED, "the mount point %s must be a directory, and no link", t->point);
+    char *settings = settings_path(r->name);
+    const bool is_chosen = r->point || access(settings, F_OK) == 0;
+    free(settings);
+    for (size_t i = 0; !code && !is_chosen && i < t->all.n; i++) code = refuse_local_data(t, t->all.v[i]);
+    return code;
+}
+
+static int check_addresses(const struct tie *t)
+{
+    int code = EXIT_OK;
+    for (unsigned i = 0; !code && i < t->request->addresses.n; i++) {
+        struct moving_address a = t->request->addresses.v[i];
+        const bool is_placed = moving_address_place(&a), is_new = !t->orders.service.count;
+        if ((a.is_assigned && !t->is_held) || (is_placed && is_new && moving_address_is_taken(&a) > 0))
+            code = fail(EXIT_FAILED, "the address %s is already in use; choose one that no machine has", a.text);
+        else if (!is_placed)
+            code =
+                fail(EXIT_FAILED, "no Ethernet interface of this machine has an address in the subnet of %s", a.text);
+    }
+    return code;
+}
+
+/* ---- settings ---- */
+
+static void put_setting(struct buf *out, const char *variable, const char *value)
+{
+    buf_printf(out, "Environment=\"%s", variable);
+    for (; *value; value++) {
+        const bool is_special = *value == '"' || *value == '\\' || (uint8_t)*value < ' ';
+        if (is_special) buf_printf(out, "\\x%02x", *value);
+        if (!is_special) buf_printf(out, "%s%c", *value == '%' ? "%" : "", *value);
+    }
+    buf_printf(out, "\"\n");
+}
+
+/* An option that is omitted keeps its value. */
+static void choose_settings(struct tie *t)
+{
+    const struct tie_request *r = t->request;
+    struct buf addresses = {0};
+    for (unsigned i = 0; i < r->addresses.n; i++) buf_printf(&addresses, "%s%s", i ? " " : "", r->addresses.v[i].text);
+    const char *given[SETTINGS] = {r->cluster && t->orders.cluster.dir[0] ? t->orders.cluster.dir : r->cluster,
+                                   t->volume, t->point, r->options, (const char *)addresses.p};
+    for (unsigned i = 0; i < SETTINGS; i++)
+        t->settings[i] = given[i] ? str_printf("%s", given[i]) : setting_of(r->name, i);
+    buf_free(&addresses);
+}
+
+/* Returns the first variable for which systemd has another value, or NULL. */
+static const char *find_difference(const struct tie *t)
+{
+    for (unsigned i = 0; i < SETTINGS; i++) {
+        char *value = setting_of(t->request->name, i);
+        const bool differs = strcmp(value, t->settings[i]) != 0;
+        free(value);
+        if (differs) return variables[i];
+    }
+    return NULL;
+}
+
+static int move_data(struct tie *t)
+{
+    const char *name = t->request->name;
+    const struct fill fill = {t->settings[CLUSTER], t->volume, t->point, t->settings[OPTIONS]};
+    const int code = fill_check(&t->orders, &fill);
+    if (code) return code;
+    if (t->is_held && !find_difference(t) && !t->has_new_units) return EXIT_OK;
+    if (t->is_held)
+        return fail(EXIT_FAILED, "the service runs on this machine; first run `quorumfs service move %s`, or stop it",
+                    name);
+    if (!unit_control("stop", units_contender(name).text) || !units_control("stop", &t->all)) return EXIT_FAILED;
+    char *former = setting_of(name, MOUNTPOINT);
+    job_uncover(former);
+    free(former);
+    job_uncover(t->point);
+    return fill_volume(&t->orders, &fill);
+}
+
+static int make_parent(char *path)
+{
+    char *slash = strrchr(path, '/');
+    *slash = '\0';
+    const int err = file_make_directories(path, DIRECTORY_MODE, DIRECTORY_MODE);
+    *slash = '/';
+    return err;
+}
+
+/* `systemctl add-wants` refuses a generated unit. */
+static int link_unit(const char *name, const char *unit)
+{
+    char *path = str_printf(UNIT_DIRECTORY "/%s.wants/%s", units_target(name).text, unit);
+    int err = make_parent(path);
+    if (!err && symlink(unit_value(unit, "FragmentPath").text, path) != 0 && errno != EEXIST) err = -errno;
+    if (!err) err = file_sync_parent(path);
+    free(path);
+    return err;
+}
+
+/* `systemctl disable` would also remove the unit's aliases, and a unit file that is a link. */
+static void untie_from_boot(const char *unit)
+{
+    LISTING(directories, UNIT_DIRECTORY);
+    while (listing_next(&directories)) {
+        char *link = str_printf("%s/%s", directories.name, unit);
+        if (has_type(directories.name, ".target.wants") && !strstr(directories.name, "quorumfs-volume@"))
+            unlinkat(directories.fd, link, 0);
+        free(link);
+    }
+}
+
+static int install(const struct tie *t)
+{
+    const char *name = t->request->name;
+    char *path = settings_path(name);
+    struct buf text = {0};
+    buf_printf(&text, "# `quorumfs service add` replaces this file.\n[Service]\n");
+    for (unsigned i = 0; i < SETTINGS; i++) put_setting(&text, variables[i], t->settings[i]);
+    int err = make_parent(path);
+    if (!err) err = file_replace(path, buf_slice(&text), FILE_MODE);
+    buf_free(&text);
+    free(path);
+    for (size_t i = 0; !err && i < t->named.n; i++) err = link_unit(name, t->named.v[i]);
+    for (size_t i = 0; !err && i < t->named.n; i++) untie_from_boot(t->named.v[i]);
+    if (!err) err = units_bind(&t->all, name, UNIT_DIRECTORY);
+    if (err < 0) return fail(EXIT_FAILED, "cannot write to " UNIT_DIRECTORY ": %s", err_text(err));
+    const struct unit_name contender = units_contender(name);
+    if (!unit_control("enable --quiet", contender.text) || !units_control("daemon-reload", NULL)) return EXIT_FAILED;
+    const char *overridden = find_difference(t);
+    if (overridden)
+        return fail(EXIT_FAILED, "another file sets %s; remove that with `systemctl edit %s`, and repeat this command",
+                    overridden, contender.text);
+    return unit_control("start", contender.text) ? EXIT_OK : EXIT_FAILED;
+}
+
+static int await_contender(struct tie *t)
+{
+    const char *name = t->request->name;
+    const struct kv_service *s = &t->orders.service;
+    for (unsigned waited_ms = 0; waited_ms < SERVICE_CALL_MS; waited_ms += POLL_MS) {
+        const int err = orders_fetch(&t->orders, t->volume);
+        if (err) return orders_fail(&t->orders, err, name);
+        const struct kv_service_machine *own = kv_service_find(s, service_machine_id(name));
+        if (own && own->session) {
+            const bool may_start = !s->is_stopped && kv_service_state(s) != KV_SERVICE_HELD;
+            if (!may_start) printf("this machine waits for %s\n", name);
+            return may_start ? orders_await_start(&t->orders) : EXIT_OK;
+        }
+        if (s->is_standby) return puts("this machine starts the service once its cluster is promoted") < 0;
+        pause_ms(POLL_MS);
+    }
+    return fail(EXIT_FAILED, "this machine has not reported to the cluster; see `journalctl -u %s`",
+                units_contender(name).text);
+}
+
+static int add(struct tie *t)
+{
+    const int err = orders_fetch(&t->orders, t->volume);
+    int code = err && err != -ENODEV ? orders_fail(&t->orders, err, t->request->name) : check_addresses(t);
+    choose_settings(t);
+    if (!code) code = move_data(t);
+    if (!code) code = install(t);
+    return code ? code : await_contender(t);
+}
+
+int tie_add(const struct tie_request *request)
+{
+    char *held = orders_held_here(request->name);
+    struct tie t = {.request = request, .is_held = held != NULL};
+    free(held);
+    int code = check_manager("add");
+    if (!code) code = find_units(&t);
+    if (!code) code = choose_paths(&t);
+    char *cluster = code || request->cluster ? NULL : setting_of(request->name, CLUSTER);
+    if (!code) code = orders_open(&t.orders, cluster ? cluster : request->cluster, request->wait_ms);
+    if (!code) {
+        code = add(&t);
+        orders_close(&t.orders);
+    }
+    free(cluster);
+    unit_list_free(&t.named);
+    unit_list_free(&t.all);
+    for (unsigned i = 0; i < SETTINGS; i++) free(t.settings[i]);
+    return code;
+}
+
+/* ---- remove ---- */
+
+static void remove_file(char *path)
+{
+    unlink(path);
+    *strrchr(path, '/') = '\0';
+    rmdir(path);
+    free(path);
+}
+
+static int withdraw(const char *name, const char *cluster, const char *volume)
+{
+    struct orders o;
+    struct buf data = {0};
+    const int code = orders_open(&o, cluster, 0);
+    if (code) return code;
+    const struct kv_service_machine own = {.id = service_machine_id(name), .state = KV_MACHINE_REMOVED};
+    kv_service_machine_encode(&own, &data);
+    int err = orders_fetch(&o, volume);
+    const struct kv_op op = {
+        .code = KV_SERVICE_REPORT, .ino = o.service.volume, .name = slice_str(name), .data = buf_slice(&data)};
+    if (!err && !o.service.is_standby) err = cli_call(&o.volumes.client, &op, SERVICE_CALL_MS, NULL, NULL);
+    const int result = err >= 0 || err == -ENODEV || err == -EOPNOTSUPP ? EXIT_OK : orders_fail(&o, err, name);
+    buf_free(&data);
+    orders_close(&o);
+    return result;
+}
+
+static void untie(const char *name, const struct unit_list *units)
+{
+    for (size_t i = 0; i < units->n; i++) {
+        remove_file(str_printf(UNIT_DIRECTORY "/%s.wants/%s", units_target(name).text, units->v[i]));
+        remove_file(str_printf(UNIT_DIRECTORY "/%s.requires/%s", units_target(name).text, units->v[i]));
+        remove_file(units_binding(units->v[i], name, UNIT_DIRECTORY));
+        remove_file(units_binding(units->v[i], name, "/run/systemd/system"));
+    }
+    remove_file(settings_path(name));
+}
+
+/* The units stay disabled, because the files that the mount has hidden are out of date. */
+int tie_remove(const char *name)
+{
+    struct unit_list units = {0};
+    char resolved[PATH_MAX];
+    int code = check_manager("remove");
+    if (code) return code;
+    char *cluster = setting_of(name, CLUSTER), *volume = setting_of(name, VOLUME);
+    char *point = setting_of(name, MOUNTPOINT);
+    if (!units_add_tied(&units, name) || !units_add_parts(&units)) code = EXIT_FAILED;
+    if (!code && !units.n) code = fail(EXIT_FAILED, "this machine has no service '%s'", name);
+    if (!code && !unit_control("disable --quiet --now", units_contender(name).text)) code = EXIT_FAILED;
+    if (!code) code = withdraw(name, cluster, volume);
+    if (!code) untie(name, &units);
+    if (!code && service_resolve_point(point, resolved)) job_uncover(resolved);
+    if (!code && !units_control("daemon-reload", NULL)) code = EXIT_FAILED;
+    if (!code)
+        notice("the data stays in the volume %s; the units remain stopped here, because %s does not have it", volume,
+               point);
+    unit_list_free(&units);
+    free(cluster);
+    free(volume);
+    free(point);
+    return code;
+}

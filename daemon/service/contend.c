@@ -1,0 +1,366 @@
+/* contend.c - see contend.h. */
+#include "daemon/service/contend.h"
+
+#include <inttypes.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <sys/un.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "admin/client/address.h"
+#include "base/format.h"
+#include "daemon/service/jobs.h"
+#include "daemon/upkeep.h"
+#include "util/fatal.h"
+#include "util/file.h"
+#include "util/subprocess.h"
+
+#define INHERITED_VARIABLE "QUORUMFS_ANSWERS_UNTIL"
+#define RELOAD_NS          (5 * NS_PER_S)
+
+enum { ANNOUNCEMENTS = 4, FILE_MODE = 0644 };
+
+struct job {
+    pid_t pid;
+    job_fn *run; /* NULL if there is none */
+};
+
+struct process {
+    struct service_setup *setup;
+    char host[HOST_NAME_MAX + 1];
+    char *mount_name, *notify_socket;
+    struct cli_client client;
+    struct mount_upkeep upkeep;
+    uint64_t reloaded_at;
+    struct contender *contender;
+    struct contender_machine machine;
+    struct timer step;
+    struct job mount_job, unit_job;
+    struct job_news *news;
+    uint64_t answers_until; /* as the kernel and systemd know it */
+    bool is_frozen, must_replace;
+    unsigned announcements;
+    int code;
+};
+
+/* ---- settings ---- */
+
+static const char *variable(const char *name) { return getenv(name) ? getenv(name) : ""; }
+
+bool service_resolve_point(const char *path, char out[PATH_MAX])
+{
+    char parent[PATH_MAX], resolved[PATH_MAX] = "", rest[PATH_MAX];
+    if (path[0] != '/' || !cluster_path_normalize(path, rest) || !rest[0]) return false;
+    memcpy(parent, rest, sizeof parent);
+    do *strrchr(parent, '/') = '\0';
+    while (parent[0] && !realpath(parent, resolved));
+    const bool has_parent = parent[0] && strcmp(resolved, "/") != 0;
+    return snprintf(out, PATH_MAX, "%s%s", has_parent ? resolved : "", rest + strlen(parent)) < PATH_MAX;
+}
+
+static int read_setup(struct service_setup *s, const char *name)
+{
+    *s = (struct service_setup){.name = name,
+                                .cluster = variable("CLUSTER"),
+                                .volume = variable("VOLUME"),
+                                .options = variable("OPTIONS"),
+                                .runtime = variable("RUNTIME_DIRECTORY")};
+    if (!s->runtime[0]) return fail(EXIT_USAGE, "only the unit %s can run this command", units_contender(name).text);
+    if (s->volume[0] != '/' || !service_resolve_point(variable("MOUNTPOINT"), s->point))
+        return fail(EXIT_USAGE, "VOLUME and MOUNTPOINT must be absolute paths without '..'");
+    if (!moving_addresses_parse(&s->addresses, variable("ADDRESSES")))
+        return fail(EXIT_USAGE, "ADDRESSES must have at most %d addresses such as 192.0.2.50/24", MOVING_ADDRESSES_MAX);
+    s->groups = units_find_groups();
+    return EXIT_OK;
+}
+
+/* ---- jobs ---- */
+
+static void cancel_job(struct job *job)
+{
+    if (job->run) {
+        kill(-job->pid, SIGKILL);
+        subprocess_wait(job->pid);
+    }
+    *job = (struct job){0};
+}
+
+/* If no process can be started, the next step tries again. */
+static bool start_job(struct process *p, struct job *job, job_fn *run)
+{
+    cancel_job(job);
+    const pid_t pid = subprocess_fork(SIGKILL);
+    if (pid < 0) return false;
+    setpgid(pid, 0);
+    *job = (struct job){pid, run};
+    if (pid) return true;
+    signal(SIGTERM, SIG_DFL);
+    signal(SIGHUP, SIG_IGN);
+    closefrom(STDERR_FILENO + 1);
+    _exit(run(p->setup, p->news));
+}
+
+/* Returns the function of a job that has just ended, or NULL. */
+static job_fn *reap_job(struct process *p, struct job *job)
+{
+    job_fn *run = job->run;
+    int status;
+    if (!run || waitpid(job->pid, &status, WNOHANG) <= 0) return NULL;
+    if (WIFEXITED(status) && WEXITSTATUS(status) == EXIT_USAGE) p->code = EXIT_USAGE;
+    p->machine.must_exit |= p->code != EXIT_OK;
+    *job = (struct job){0};
+    /* The cause may be unrelated, such as a lack of memory, so a removal is then repeated. */
+    return WIFEXITED(status) || run == job_mount || run == job_run ? run : NULL;
+}
+
+/* ---- answering ---- */
+
+static void freeze_units(const struct service_setup *s, bool frozen)
+{
+    struct unit_list units = {0};
+    job_load_units(s, &units);
+    units_freeze(s->groups, &units, frozen);
+    unit_list_free(&units);
+}
+
+/* Returns NULL, or an address that this machine could not get. */
+static const char *hold_addresses(struct service_setup *s, unsigned seconds, bool announces)
+{
+    for (unsigned i = 0; i < s->addresses.n; i++) {
+        struct moving_address *a = &s->addresses.v[i];
+        const bool is_placed = (a->interface && moving_address_hold(a, seconds) == 0) ||
+                               (moving_address_place(a) && moving_address_hold(a, seconds) == 0);
+        if (!is_placed && seconds) return a->text;
+        if (is_placed && announces) moving_address_announce(a);
+    }
+    return NULL;
+}
+
+/* Has systemd kill this process unless it calls again in time. The unit then runs service_clean_up(). 0 means never. */
+static void set_watchdog(const struct process *p, uint64_t ns)
+{
+    struct sockaddr_un to = {.sun_family = AF_UNIX};
+    const size_t length = min_u64(strlen(p->notify_socket), sizeof to.sun_path);
+    char *text = str_printf("WATCHDOG_USEC=%" PRIu64, (uint64_t)(ns / (NS_PER_MS / 1000)));
+    const int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    memcpy(to.sun_path, p->notify_socket, length);
+    if (to.sun_path[0] == '@') to.sun_path[0] = '\0';
+    sendto(fd, text, strlen(text), 0, (struct sockaddr *)&to,
+           (socklen_t)(offsetof(struct sockaddr_un, sun_path) + length));
+    close(fd);
+    free(text);
+}
+
+static void stop_answering(struct process *p)
+{
+    if (!p->answers_until) return;
+    hold_addresses(p->setup, 0, false);
+    set_watchdog(p, 0);
+    p->answers_until = 0;
+    p->announcements = 0;
+    p->news->has_addresses = false;
+}
+
+static void answer_until(struct process *p, uint64_t until)
+{
+    const uint64_t left_ns = until - min_u64(until, clock_now(io_clock(p->client.loop)));
+    if (until == p->answers_until || left_ns < NS_PER_S) return;
+    p->answers_until = until;
+    set_watchdog(p, left_ns);
+    const char *refused = hold_addresses(p->setup, (unsigned)(left_ns / NS_PER_S), p->announcements < ANNOUNCEMENTS);
+    p->announcements += p->announcements < ANNOUNCEMENTS;
+    p->news->has_addresses = !refused;
+    if (p->is_frozen) freeze_units(p->setup, false);
+    p->is_frozen = false;
+    if (!refused || p->unit_job.run != job_run) return;
+    cancel_job(&p->unit_job);
+    snprintf(p->news->cause, sizeof p->news->cause, "the address %s cannot be assigned", refused);
+    p->machine.units = CONTENDER_FAILED;
+}
+
+/* Freezing is repeated, because systemd may have started another process. job_kill() thaws what it has killed. */
+static void follow_promise(struct process *p, const struct contender_plan *plan)
+{
+    if (!p->news->wants_addresses || p->unit_job.run == job_kill) return;
+    if (plan->answers_until) return answer_until(p, plan->answers_until);
+    freeze_units(p->setup, true);
+    p->is_frozen = true;
+    stop_answering(p);
+}
+
+/* ---- steps ---- */
+
+static void observe(struct process *p)
+{
+    struct contender_machine *m = &p->machine;
+    job_fn *ended = reap_job(p, &p->mount_job);
+    if (ended) m->mount = ended == job_mount ? CONTENDER_MOUNT_ENDED : CONTENDER_NO_MOUNT;
+    if (p->mount_job.run == job_mount && p->news->is_mounted) m->mount = CONTENDER_MOUNTED;
+
+    ended = reap_job(p, &p->unit_job);
+    if (ended) m->units = ended == job_run ? CONTENDER_FAILED : CONTENDER_NO_UNITS;
+    if (ended && ended != job_run) {
+        stop_answering(p);
+        unlink(runtime_file(p->setup, "units").path);
+        p->news->wants_addresses = p->is_frozen = false;
+    }
+    const bool is_watched = p->unit_job.run == job_run;
+    if (is_watched) m->units = p->news->units;
+    m->cause = p->news->cause[0] ? p->news->cause : "the process that watches its units has ended";
+    m->restarts = p->news->restarts;
+    m->cannot_stay_frozen = !p->setup->groups || m->must_exit || (is_watched && p->news->is_deactivating);
+}
+
+static void follow_plan(struct process *p, const struct contender_plan *plan)
+{
+    struct contender_machine *m = &p->machine;
+    job_fn *ending = plan->units == CONTENDER_KILL ? job_kill : job_stop;
+    follow_promise(p, plan);
+    if (plan->units == CONTENDER_RUN && m->units == CONTENDER_NO_UNITS) {
+        *p->news = (struct job_news){.is_mounted = true, .units = CONTENDER_STARTING};
+        if (start_job(p, &p->unit_job, job_run)) m->units = CONTENDER_STARTING;
+    } else if (plan->units != CONTENDER_RUN && m->units != CONTENDER_NO_UNITS && p->unit_job.run != ending) {
+        start_job(p, &p->unit_job, ending);
+    }
+    if (plan->has_mount && m->mount == CONTENDER_NO_MOUNT) {
+        p->news->is_mounted = false;
+        if (start_job(p, &p->mount_job, job_mount)) m->mount = CONTENDER_MOUNTING;
+    } else if (!plan->has_mount && m->mount != CONTENDER_NO_MOUNT && p->mount_job.run != job_unmount) {
+        start_job(p, &p->mount_job, job_unmount);
+    }
+}
+
+/* The mount and the units are no children of the jobs, so they keep running. */
+static void replace_program(struct process *p)
+{
+    char *const line[] = {program_invocation_name, "service", "contend", "--", (char *)p->setup->name, NULL};
+    char *until = str_printf("%" PRIu64, p->answers_until);
+    cancel_job(&p->mount_job);
+    cancel_job(&p->unit_job);
+    setenv(INHERITED_VARIABLE, until, 1);
+    setenv("NOTIFY_SOCKET", p->notify_socket, 1);
+    execvp(line[0], line);
+    fatal_unless(false, "run the installed program");
+}
+
+static void on_step(struct timer *timer)
+{
+    struct process *p = timer->arg;
+    struct clock *clock = io_clock(p->client.loop);
+    char explanation[KV_EXPLANATION_MAX];
+    observe(p);
+    const struct contender_plan plan = contender_step(p->contender, &p->machine);
+    follow_plan(p, &plan);
+    if (plan.is_done) return io_loop_stop(p->client.loop);
+
+    const bool is_steady = plan.units == CONTENDER_RUN && p->machine.units == CONTENDER_RUNNING && p->answers_until;
+    if (p->must_replace && !p->machine.must_exit && (is_steady || p->machine.mount == CONTENDER_NO_MOUNT))
+        replace_program(p);
+    /* The members may have new addresses, or the machine a new certificate. */
+    if (clock_now(clock) > p->reloaded_at + RELOAD_NS && kv_client_waiting(p->client.kv, explanation)) {
+        p->reloaded_at = clock_now(clock);
+        mount_upkeep_reload(&p->upkeep);
+    }
+    clock_arm(clock, timer, clock_now(clock) + CONTENDER_STEP_NS);
+}
+
+static void on_signal(void *process, int signum)
+{
+    struct process *p = process;
+    if (signum == SIGHUP) {
+        p->must_replace = true;
+        return;
+    }
+    /* After a restart of the unit, the other machines go first. */
+    if (p->machine.mount == CONTENDER_MOUNTED)
+        file_replace(runtime_file(p->setup, "yielded").path, slice_str(""), FILE_MODE);
+    p->machine.must_exit = true;
+}
+
+static void log_line(void *process, const char *text) { fprintf(stderr, "%s\n", text); }
+
+static void adopt_service(struct process *p)
+{
+    *p->news = (struct job_news){.is_mounted = true, .wants_addresses = true, .units = CONTENDER_RUNNING};
+    p->machine = (struct contender_machine){.mount = CONTENDER_MOUNTED, .units = CONTENDER_RUNNING};
+    fatal_unless(start_job(p, &p->mount_job, job_mount) && start_job(p, &p->unit_job, job_run), "start a process");
+}
+
+static void run_loop(struct process *p, const struct cluster *cluster, uint64_t inherited)
+{
+    const char *addresses[RAFT_PEERS_MAX];
+    for (unsigned i = 0; i < cluster->n; i++) addresses[i] = cluster->members[i].addr;
+    struct kv_client_config config = {.addrs = addresses,
+                                      .naddrs = cluster->n,
+                                      .name = "service",
+                                      .ttl_ms = CONTENDER_TTL_MS,
+                                      .seed = io_random(),
+                                      .trace = &p->client.trace};
+    gethostname(config.host, sizeof config.host - 1);
+    p->client.loop = io_loop_new();
+    io_trace_fd(&p->client.trace, STDERR_FILENO, TRACE_WARN);
+    p->client.kv = kv_client_new(io_net(p->client.loop), io_clock(p->client.loop), &config);
+    struct clock *clock = io_clock(p->client.loop);
+    mount_upkeep_start(&p->upkeep, p->client.loop, p->client.kv, cluster, &p->client.trace);
+    io_on_signal(p->client.loop, SIGTERM, on_signal, p);
+    io_on_signal(p->client.loop, SIGHUP, on_signal, p);
+    if (inherited) adopt_service(p);
+    p->contender = contender_new(&(struct contender_config){
+        .clock = clock,
+        .client = p->client.kv,
+        .machine = service_machine_id(p->setup->name),
+        .name = p->setup->name,
+        .path = p->setup->volume,
+        .host = p->host,
+        .mount_name = p->mount_name,
+        .yields = unlink(runtime_file(p->setup, "yielded").path) == 0,
+        .inherited = inherited,
+        .log = log_line,
+    });
+    p->step = (struct timer){.fire = on_step, .arg = p};
+    clock_arm(clock, &p->step, 0);
+    io_loop_run(p->client.loop);
+    contender_free(p->contender);
+    mount_upkeep_stop(&p->upkeep);
+    cli_client_close(&p->client);
+}
+
+int service_contend(const char *name)
+{
+    struct cluster cluster;
+    struct service_setup setup;
+    struct process p = {.setup = &setup, .notify_socket = str_printf("%s", variable("NOTIFY_SOCKET"))};
+    const uint64_t inherited = (uint64_t)atoll(variable(INHERITED_VARIABLE));
+    unsetenv("NOTIFY_SOCKET");
+    unsetenv(INHERITED_VARIABLE);
+    signal(SIGHUP, SIG_IGN);
+    p.news = mmap(NULL, sizeof *p.news, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    fatal_unless(p.news != MAP_FAILED, "map shared memory");
+    gethostname(p.host, HOST_NAME_MAX);
+    p.code = read_setup(&setup, name);
+    p.mount_name = str_printf("%s:%s", p.host, setup.point);
+    if (!p.code && !inherited) p.code = job_guard(&setup, p.news);
+    if (!p.code) p.code = cluster_parse("service", setup.cluster, &cluster);
+    if (!p.code) run_loop(&p, &cluster, inherited);
+    free(setup.groups);
+    free(p.mount_name);
+    free(p.notify_socket);
+    return p.code;
+}
+
+/* systemd has killed the mount's process, so the units can save nothing. */
+int service_clean_up(const char *name)
+{
+    struct service_setup s;
+    const int code = read_setup(&s, name);
+    if (code) return code;
+    freeze_units(&s, true);
+    if (runtime_has(&s, "units")) hold_addresses(&s, 0, false);
+    if (runtime_has(&s, "units") || runtime_has(&s, "held")) job_kill(&s, NULL);
+    unlink(runtime_file(&s, "units").path);
+    job_unmount(&s, NULL);
+    free(s.groups);
+    return EXIT_OK;
+}

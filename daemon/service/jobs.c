@@ -1,0 +1,356 @@
+/* jobs.c - see jobs.h. */
+#include "daemon/service/jobs.h"
+
+#include <signal.h>
+#include <stdlib.h>
+#include <sys/mount.h>
+#include <sys/stat.h>
+#include <sys/statfs.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "admin/client/cluster.h"
+#include "base/format.h"
+#include "util/file.h"
+#include "util/mounts.h"
+#include "util/subprocess.h"
+
+#define COVER_SOURCE "quorumfs-elsewhere"
+
+enum { GLANCE_MS = 100, WATCH_MS = 1000, GRACE_MS = 3000, STOP_TRIES = 3, FILE_MODE = 0644, PARENT_MODE = 0755 };
+
+struct runtime_file runtime_file(const struct service_setup *s, const char *name)
+{
+    struct runtime_file file;
+    snprintf(file.path, sizeof file.path, "%s/%s", s->runtime, name);
+    return file;
+}
+
+bool runtime_has(const struct service_setup *s, const char *name)
+{
+    return access(runtime_file(s, name).path, F_OK) == 0;
+}
+
+uint64_t service_machine_id(const char *name)
+{
+    char host[HOST_NAME_MAX + 1] = "", *system = file_first_line("/etc/machine-id");
+    gethostname(host, HOST_NAME_MAX);
+    char *text = str_printf("%s/%s/%s", system ? system : "", host, name);
+    const uint64_t id = hash64(0, text, strlen(text)) | 1;
+    free(text);
+    free(system);
+    return id;
+}
+
+__attribute__((format(printf, 2, 3))) static int give_cause(struct job_news *news, const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    vsnprintf(news->cause, sizeof news->cause, format, args);
+    va_end(args);
+    return EXIT_FAILED;
+}
+
+/* ---- the mount point ---- */
+
+enum top { TOP_OTHER, TOP_COVER, TOP_QUORUMFS };
+
+static enum top top_at(const char *point)
+{
+    struct mounts mounts = mounts_read(0);
+    enum top top = TOP_OTHER;
+    for (size_t i = 0; i < mounts.n; i++) {
+        const struct mounts_row *row = &mounts.v[i];
+        if (strcmp(row->point, point) != 0) continue;
+        top = row->is_quorumfs ? TOP_QUORUMFS : strcmp(row->source, COVER_SOURCE) == 0 ? TOP_COVER : TOP_OTHER;
+    }
+    mounts_free(&mounts);
+    return top;
+}
+
+/* The cover has no inode to spare. Unlike a read-only one, it lets a package's script set its owner and mode. */
+static int cover(const char *point)
+{
+    struct stat st;
+    if (top_at(point) != TOP_OTHER) return EXIT_OK;
+    int err = file_make_directories(point, PARENT_MODE, 0);
+    if (!err && lstat(point, &st) != 0) err = -errno;
+    if (err) return fail(EXIT_USAGE, "cannot create the mount point %s: %s", point, err_text(err));
+    if (!S_ISDIR(st.st_mode)) return fail(EXIT_USAGE, "the mount point %s must be a directory, and no link", point);
+    char *options =
+        str_printf("nr_inodes=1,size=4k,mode=%o,uid=%u,gid=%u", st.st_mode & ALLPERMS, st.st_uid, st.st_gid);
+    err = mount(COVER_SOURCE, point, "tmpfs", MS_NOSUID | MS_NODEV | MS_NOEXEC, options) == 0 ? 0 : -errno;
+    free(options);
+    return err ? fail(EXIT_USAGE, "cannot protect the mount point %s: %s", point, err_text(err)) : EXIT_OK;
+}
+
+void job_uncover(const char *point)
+{
+    if (top_at(point) == TOP_COVER) umount2(point, MNT_DETACH | UMOUNT_NOFOLLOW);
+}
+
+/* After a crash, the mount has no process for a moment, and calls wait for the next one. */
+static bool mount_has_ended(const struct service_setup *s)
+{
+    struct statfs numbers;
+    if (top_at(s->point) != TOP_QUORUMFS) return true;
+    return !pidfile_holder(runtime_file(s, "mount.pid").path) && statfs(s->point, &numbers) != 0 && errno == ENOTCONN;
+}
+
+int job_mount(const struct service_setup *s, struct job_news *news)
+{
+    if (!news->is_mounted) {
+        const struct runtime_file pidfile = runtime_file(s, "mount.pid");
+        char *options = str_printf("exclusive,wait=30d%s%s", s->options[0] ? "," : "", s->options);
+        char *source = str_printf("%s:%s", s->cluster, s->volume);
+        const char *const line[] = {
+            program_invocation_name, "mount", "--pidfile", pidfile.path, "-o", options, "--", source, s->point, NULL};
+        const int status = subprocess_run(line, STDERR_FILENO);
+        free(options);
+        free(source);
+        if (status) return status > 0 && WEXITSTATUS(status) == EXIT_USAGE ? EXIT_USAGE : EXIT_FAILED;
+        if (file_replace(runtime_file(s, "mounted").path, slice_str(""), FILE_MODE)) return EXIT_FAILED;
+        news->is_mounted = true;
+    }
+    while (!mount_has_ended(s)) pause_ms(WATCH_MS / 2);
+    return EXIT_FAILED;
+}
+
+/* A copy of the mount in another namespace, or a forgotten shell, would keep the volume, so the connection is aborted.
+ * The process still commits its changes before it gives the volume up. */
+static bool abort_mount(const struct service_setup *s)
+{
+    const char *const line[] = {"umount", "--force", "--lazy", "--no-canonicalize", s->point, NULL};
+    return runtime_has(s, "mounted") && top_at(s->point) == TOP_QUORUMFS && subprocess_run(line, STDERR_FILENO) == 0;
+}
+
+int job_unmount(const struct service_setup *s, struct job_news *news)
+{
+    const struct runtime_file pidfile = runtime_file(s, "mount.pid");
+    /* The second signal gives up on open files. */
+    const unsigned signals = abort_mount(s) ? 0 : 2;
+    unlink(runtime_file(s, "mounted").path);
+    for (uint64_t waited_ms = 0; pidfile_holder(pidfile.path); waited_ms += GLANCE_MS) {
+        if (waited_ms % GRACE_MS == 0 && waited_ms / GRACE_MS < signals) pidfile_signal(pidfile.path, SIGTERM);
+        pause_ms(GLANCE_MS);
+    }
+    return EXIT_OK;
+}
+
+/* ---- starting ---- */
+
+/* The generator cannot bind the parts of a unit, nor a unit that another generator ties. */
+static int bind_rest(const struct service_setup *s, const struct unit_list *units)
+{
+    struct unit_list loose = {0};
+    char *shown = units_show(units, "BindsTo");
+    for (size_t i = 0; i < units->n; i++) {
+        struct unit_list bonds = {0};
+        unit_list_parse(&bonds, units_value(shown, i, "BindsTo").text);
+        if (!unit_list_has(&bonds, units_target(s->name).text)) unit_list_add(&loose, units->v[i]);
+        unit_list_free(&bonds);
+    }
+    const int written = units_bind(&loose, s->name, "/run/systemd/system");
+    unit_list_free(&loose);
+    free(shown);
+    if (written < 0) return fail(EXIT_FAILED, "cannot bind the units in /run/systemd/system: %s", err_text(written));
+    return !written || units_control("daemon-reload", NULL) ? EXIT_OK : EXIT_FAILED;
+}
+
+/* The tied units come first in the list. A machine without any would keep the volume from those that have some. */
+static int find_units(const struct service_setup *s, struct unit_list *units, size_t *tied)
+{
+    if (!units_add_tied(units, s->name)) return EXIT_FAILED;
+    *tied = units->n;
+    if (!units->n)
+        return fail(EXIT_USAGE, "no service is tied to this volume; run `quorumfs service add %s UNIT`", s->name);
+    return units_add_parts(units) ? bind_rest(s, units) : EXIT_FAILED;
+}
+
+int job_guard(const struct service_setup *s, struct job_news *news)
+{
+    struct unit_list units = {0};
+    size_t tied;
+    const int code = find_units(s, &units, &tied);
+    unit_list_free(&units);
+    return code ? code : cover(s->point);
+}
+
+static int check_start(const struct service_setup *s, struct job_news *news)
+{
+    char *mark = str_printf("%s/" SERVICE_FILLING_MARK, s->point);
+    const bool is_incomplete = access(mark, F_OK) == 0;
+    free(mark);
+    if (is_incomplete) return give_cause(news, "`quorumfs service add` has not finished copying the data");
+    for (unsigned i = 0; i < s->addresses.n; i++) {
+        struct moving_address a = s->addresses.v[i];
+        if (!moving_address_place(&a)) return give_cause(news, "no interface is in the subnet of %s", a.text);
+        const int taken = a.is_assigned ? 1 : moving_address_is_taken(&a);
+        if (taken < 0) return give_cause(news, "the address %s cannot be checked: %s", a.text, err_text(taken));
+        if (taken) return give_cause(news, "the address %s is already in use", a.text);
+    }
+    return EXIT_OK;
+}
+
+static int record_start(const struct service_setup *s, const struct unit_list *units, struct job_news *news)
+{
+    struct buf names = {0};
+    char *held = str_printf("%s\n%s\n", s->cluster, s->volume);
+    for (size_t i = 0; i < units->n; i++) buf_printf(&names, "%s\n", units->v[i]);
+    int err = file_replace(runtime_file(s, "units").path, buf_slice(&names), FILE_MODE);
+    news->wants_addresses = !err;
+    while (!err && !news->has_addresses) pause_ms(GLANCE_MS / 2);
+    if (!err) err = file_replace(runtime_file(s, "held").path, slice_str(held), FILE_MODE);
+    buf_free(&names);
+    free(held);
+    return err ? give_cause(news, "%s cannot be written: %s", s->runtime, err_text(err)) : EXIT_OK;
+}
+
+void job_load_units(const struct service_setup *s, struct unit_list *units)
+{
+    char *names = file_read_text(runtime_file(s, "units").path);
+    if (names) unit_list_parse(units, names);
+    free(names);
+}
+
+/* ---- watching ---- */
+
+struct watch {
+    struct unit_list units;
+    size_t tied;
+    struct unit_list lasting; /* These were active after the start. */
+    pid_t starter;
+    bool has_started;
+};
+
+/* It runs beside the watch, because a unit that keeps restarting may never finish its start. */
+static pid_t start_units(const struct service_setup *s, const struct watch *w)
+{
+    const pid_t starter = subprocess_fork(SIGKILL);
+    if (starter) return starter;
+    struct unit_list first = {0};
+    unit_list_add(&first, units_target(s->name).text);
+    for (size_t i = 0; i < w->tied; i++) unit_list_add(&first, w->units.v[i]);
+    _exit(!units_control("start", &first));
+}
+
+static bool has_value(const char *shown, size_t unit, const char *property, const char *value)
+{
+    return strcmp(units_value(shown, unit, property).text, value) == 0;
+}
+
+static int review_units(struct watch *w, const char *shown, struct job_news *news)
+{
+    const bool is_first = !w->has_started && !w->starter;
+    bool is_changing = w->starter != 0, is_paused = false, is_deactivating = false;
+    uint64_t restarts = 0;
+    for (size_t i = 0; i < w->units.n; i++) {
+        const char *unit = w->units.v[i];
+        if (has_value(shown, i, "ActiveState", "failed"))
+            return give_cause(news, "%s has failed (%s)", unit, units_value(shown, i, "Result").text);
+        if (is_first && i < w->tied && has_value(shown, i, "ConditionResult", "no"))
+            return give_cause(news, "a condition of %s does not hold", unit);
+        const bool is_inactive = has_value(shown, i, "ActiveState", "inactive");
+        const bool is_stopping = has_value(shown, i, "ActiveState", "deactivating");
+        const bool is_busy = is_stopping || has_value(shown, i, "ActiveState", "activating");
+        if (is_first && has_value(shown, i, "ActiveState", "active")) unit_list_add(&w->lasting, unit);
+        const bool matters = !w->has_started || unit_list_has(&w->lasting, unit);
+        is_changing |= matters && (is_busy || (is_inactive && !has_value(shown, i, "Job", "")));
+        is_paused |= is_inactive && unit_list_has(&w->lasting, unit);
+        is_deactivating |= is_stopping;
+        restarts += (uint64_t)atoll(units_value(shown, i, "NRestarts").text);
+    }
+    w->has_started |= !is_changing;
+    news->restarts = restarts;
+    news->is_deactivating = is_deactivating;
+    news->units = is_changing ? CONTENDER_STARTING : is_paused || !w->lasting.n ? CONTENDER_PAUSED : CONTENDER_RUNNING;
+    return EXIT_OK;
+}
+
+/* The start counts as over one round after systemctl has returned, so a program that exits at once has not run. */
+static int watch_units(struct watch *w, struct job_news *news)
+{
+    int code = EXIT_OK, status = 0;
+    while (!code) {
+        pause_ms(WATCH_MS);
+        char *shown = units_show(&w->units, "ActiveState,Result,ConditionResult,NRestarts,Job");
+        if (shown) code = review_units(w, shown, news);
+        free(shown);
+        if (!code && status) code = give_cause(news, "%s has not started", w->units.v[0]);
+        if (w->starter && waitpid(w->starter, &status, WNOHANG) > 0) w->starter = 0;
+    }
+    return code;
+}
+
+int job_run(const struct service_setup *s, struct job_news *news)
+{
+    struct watch w = {0};
+    if (news->units == CONTENDER_RUNNING) {
+        job_load_units(s, &w.units);
+        return watch_units(&w, news);
+    }
+    int code = find_units(s, &w.units, &w.tied);
+    if (code) give_cause(news, "its units cannot be prepared");
+    if (!code) code = check_start(s, news);
+    if (!code) code = record_start(s, &w.units, news);
+    if (code) return code;
+    units_freeze(s->groups, &w.units, false);
+    units_try("reset-failed", &w.units);
+    w.starter = start_units(s, &w);
+    return w.starter < 0 ? give_cause(news, "no process can be started") : watch_units(&w, news);
+}
+
+/* ---- stopping ---- */
+
+static bool are_down(const struct unit_list *units)
+{
+    char *shown = units_show(units, "ActiveState");
+    bool is_down = shown != NULL;
+    for (size_t i = 0; is_down && i < units->n; i++)
+        is_down = has_value(shown, i, "ActiveState", "inactive") || has_value(shown, i, "ActiveState", "failed");
+    free(shown);
+    return is_down;
+}
+
+/* The list includes the units that were tied or untied while the service ran. */
+static struct unit_list begin_stop(const struct service_setup *s)
+{
+    struct unit_list units = {0};
+    unlink(runtime_file(s, "held").path);
+    job_load_units(s, &units);
+    units_add_tied(&units, s->name);
+    units_add_parts(&units);
+    unit_list_add(&units, units_target(s->name).text);
+    return units;
+}
+
+/* A unit with KillMode=process leaves its other processes running. */
+static int end_stop(const struct service_setup *s, struct unit_list *units)
+{
+    units_try("kill --signal=KILL", units);
+    units_freeze(s->groups, units, false);
+    unit_list_free(units);
+    return EXIT_OK;
+}
+
+/* Somebody else's start cancels a stop. */
+int job_stop(const struct service_setup *s, struct job_news *news)
+{
+    struct unit_list units = begin_stop(s);
+    for (unsigned tries = 0; tries < STOP_TRIES && !are_down(&units); tries++) units_control("stop", &units);
+    return end_stop(s, &units);
+}
+
+/* The stop comes first, or systemd would restart the units. The later signals end stop commands that hang. */
+int job_kill(const struct service_setup *s, struct job_news *news)
+{
+    struct unit_list units = begin_stop(s);
+    for (unsigned tries = 0; tries < STOP_TRIES && !are_down(&units); tries++) {
+        units_try("stop --no-block", &units);
+        units_try("kill --signal=KILL", &units);
+        units_freeze(s->groups, &units, false);
+        for (unsigned waited_ms = 0; waited_ms < GRACE_MS && !are_down(&units); waited_ms += GLANCE_MS)
+            pause_ms(GLANCE_MS);
+    }
+    return end_stop(s, &units);
+}
