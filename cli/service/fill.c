@@ -118,7 +118,8 @@ int fill_check(struct orders *o, const struct fill *fill)
 int fill_volume(struct orders *o, const struct fill *fill)
 {
     const struct kv_service *s = &o->service;
-    const int err = s->volume ? 0 : volumes_create(&o->volumes, fill->volume, &(struct fs_volume){.exclusive = true});
+    const struct fs_volume_settings settings = {.volume.exclusive = true};
+    const int err = s->volume ? 0 : volumes_create(&o->volumes, fill->volume, &settings);
     if (err && err != -EEXIST)
         return fail(EXIT_FAILED, "cannot create the volume %s: %s", fill->volume, volumes_explain(err));
     char *mark = str_printf("%s/" SERVICE_FILLING_MARK, fill->volume);
