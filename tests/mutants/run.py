@@ -3,7 +3,7 @@
 other systems really had, and shows which test catches it.
 
 A mutant is NAME.patch in tests/mutants or below: a line that tells the bug, a line 'Caught by: PROGRAM [SEEDS][, ...]' (tests as meson
-names them, in the order in which they are tried), perhaps 'Quick: yes' and 'Only: NAME' (the test or story to run, as in
+names them or real cases, in the order in which they are tried), perhaps 'Quick: yes' and 'Only: NAME' (the test or story to run, as in
 QFS_ONLY) and 'Before Linux: 7.3' (later kernels hide the bug, so it is skipped there), then a unified diff. It is applied to a
 copy of the source tree in build-mutants/, which is built there as far as the programs need it, and taken back afterwards. A
 patch that does not apply, a program that does not exist or a mutant that does not compile ends the run: the museum is out of
@@ -28,7 +28,7 @@ COPIED = [n for n in sorted(os.listdir(TOP)) if not n.startswith((".", "build"))
 
 # What says that a check, an assertion or a checker spoke, and what it said.
 SPOKE = [r"^--- FAILED at .*", r"check failed.*", r"^VIOLATION.*", r"^seed \d+ at \d+ us: .*", r"^\[  ERROR   \] --- .*",
-         r"^Could not run test: .*"]
+         r"^Could not run test: .*", r"AssertionError.*"]
 
 
 def sync_file(source, target):
@@ -114,7 +114,9 @@ def programs():
             die("meson setup failed\n" + r.stdout[-3000:])
     subprocess.run(["ninja", "-C", BUILD, "build.ninja"], check=True, stdout=subprocess.DEVNULL)
     tests = json.loads(subprocess.run(["meson", "introspect", "--tests", BUILD], check=True, stdout=subprocess.PIPE).stdout)
-    return {t["name"]: (t["cmd"], os.path.relpath(t["cmd"][0], BUILD)) for t in tests}
+    cases = [os.path.basename(path)[:-len(".sh")] for path in glob.glob(f"{TREE}/tests/real/*/*.sh")]
+    return {name: ([f"{TREE}/scripts/test", "--build-dir", BUILD, f"real/{name}$"], "quorumfs") for name in cases} | \
+        {t["name"]: (t["cmd"], os.path.relpath(t["cmd"][0], BUILD)) for t in tests}
 
 
 def build(targets, what):

@@ -61,7 +61,7 @@ class Coverage(unittest.TestCase):
                 self.assertIn(case, self.paths)
 
     def test_no_mutant_relies_on_a_test_that_is_left_out(self):
-        names = {name.partition("/")[2] for name in gate_programs()}
+        names = {name.partition("/")[2] for name in [*gate_programs(), *(case[0] for case in gate_cases())]}
         for patch in Path(TOP, "tests/mutants").rglob("*.patch"):
             catchers = re.search("^Caught by: (.*)", patch.read_text(), re.M)[1]
             self.assertLessEqual({catcher.split()[0] for catcher in catchers.split(",")}, names, patch.name)
