@@ -233,7 +233,7 @@ static int call_and_record(struct sim_cluster *c, struct kv_client *client, stru
 static void test_a_client_refuses_new_operations_until_it_meets_the_upgrade(void **state)
 {
     const struct kv_op get = {.code = KV_GETATTR, .ino = FS_ROOT_INO};
-    const struct kv_op set = {.code = KV_SET, .name = slice_str("key")};
+    const struct kv_op list = {.code = KV_SERVICE_LIST};
     struct sim_options options = scene_options(1, "late client");
     options.n = SERVERS;
     options.node.level = LEVEL_FLOOR;
@@ -246,11 +246,11 @@ static void test_a_client_refuses_new_operations_until_it_meets_the_upgrade(void
     sim_sleep(c, 1);
 
     for (unsigned i = 0; i < SERVERS; i++) restart_at(c, i, LEVEL_NEWEST);
-    assert_int_equal(call_and_record(c, client.kv, set, &history), -EOPNOTSUPP);
+    assert_int_equal(call_and_record(c, client.kv, list, &history), -EOPNOTSUPP);
     sim_sleep(c, SETTLE_MS);
     assert_int_equal(call_and_record(c, client.kv, get, &history), 0);
     sim_check_history(c, &history, NULL);
-    assert_int_equal(call_and_record(c, client.kv, set, &history), 0);
+    assert_int_equal(call_and_record(c, client.kv, list, &history), 0);
 
     for (size_t i = 0; i < history.n; i++) {
         buf_free(&history.v[i].op);
