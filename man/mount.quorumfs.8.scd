@@ -80,7 +80,8 @@ Unmount with *umount*(8), or as an ordinary user with *fusermount3 -u*. During a
 
 *allow_other*, *noallow_other*
 	Allow or deny access by other users. The default is to allow it when root mounts. Ordinary users need
-	user_allow_other in /etc/fuse.conf to allow it. The word *private* does not deny access.
+	user_allow_other in /etc/fuse.conf to allow it. Do not write *private* for this, because *mount*(8) takes that word
+	for a propagation flag.
 
 *identity*=_FILE_
 	The TLS identity of the mount. A directory made by *init* or *join* supplies the default.
@@ -98,10 +99,10 @@ Unmount with *umount*(8), or as an ordinary user with *fusermount3 -u*. During a
 
 *exclusive*
 	Take the volume that contains the mounted directory; see SERVICES.md. A mount that loses the volume exits with code
-	1, and is not restarted. This excludes *nowait* and *snapshot*.
+	1, and is not restarted. It cannot be combined with *nowait* or *snapshot*.
 
 *nowait*
-	Mount at once, and let operations wait until the cluster answers. This excludes *wait* and *bg*.
+	Mount at once, and let operations wait until the cluster answers. It cannot be combined with *wait* or *bg*.
 
 *quickstat*, *noquickstat*
 	With *quickstat*, programs such as systemd, *df*(1) and *ls -l /mnt* can examine the mount point while the
@@ -126,15 +127,15 @@ Unmount with *umount*(8), or as an ordinary user with *fusermount3 -u*. During a
 
 *pagecache*
 	Serve read-only descriptors from the kernel's page cache. Reads are then not atomic; see CACHING.md. Files in
-	snapshots need no option. This excludes *strict* and *cache*=0.
+	snapshots need no option. It cannot be combined with *strict* or *cache*=0.
 
 *writeback*
 	Complete changes locally and send them to the cluster in order. They are durable only after *fsync*(2). At most
-	about 16 MiB are uncommitted. See also *RESCUED CHANGES*. This excludes *sync*, *dirsync* and *cache*=0.
+	about 16 MiB are uncommitted. See also *RESCUED CHANGES*. It cannot be combined with *sync*, *dirsync* or *cache*=0.
 
 *inotify*
-	Report the changes of other mounts and of *quorumfs kv* to programs that use *inotify*(7). This needs root and
-	excludes *ro*. With write-back, a recursive watcher can make changes synchronous. See SEMANTICS.md.
+	Report the changes of other mounts and of *quorumfs kv* to programs that use *inotify*(7). This needs root, and
+	cannot be combined with *ro*. With write-back, a recursive watcher can make changes synchronous. See SEMANTICS.md.
 
 *dbguard*, *nodbguard*
 	By default, a SQLite database in WAL mode or an LMDB database cannot be opened while another mount has it
@@ -231,8 +232,8 @@ A mount that was started with *-f* is not restarted. Mounting again at the same 
 For *--upgrade*, programs pause only while the calls in flight end and the new program starts, with an empty cache. No
 call fails, and locks, refused pages of mappings and the process id stay as they are.
 
-If the new program fails its test, or the mount cannot become idle, as without a quorum, the old process continues,
-and the command exits with 1.
+The mount first checks that the new program can take over, and waits until no call is in flight. If the check fails,
+or the calls do not end, as without a quorum, the old process continues, and the command exits with 1.
 
 # FILES AND ATTRIBUTES
 

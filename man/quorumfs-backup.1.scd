@@ -33,7 +33,8 @@ quorumfs-backup - write and load archives
 	the option for each disk.
 
 *--newest*
-	With *--from-survivor*, as for *recover*.
+	With *--from-survivor*, save the newest state of a node that was catching up, although it lacks the data of some
+	files. By default, the command saves the last state for which the node has all data.
 
 *--verify*
 	Check the backup in _FILE_, without a cluster. Here - means standard input.

@@ -39,8 +39,9 @@ quorumfs-cert - create, renew and revoke TLS identities
 *cert list* [*--machines*]
 	Print the revoked certificates, or the machines and their ids.
 
-A node whose clock alone is wrong does not replace valid certificates. If an identity has really expired, or is dated in
-the future, the node reissues it when it starts or when its clock is corrected. A revoked identity stays revoked.
+A wrong clock on one node does not cause valid certificates to be renewed. If an identity has really expired, or is
+dated in the future, the node reissues it when it starts or when its clock is corrected. A revoked identity stays
+revoked.
 
 Revoking a machine ends these identities:
 

@@ -21,11 +21,11 @@ quorumfs-containers - provide volumes to Docker, Podman and Kubernetes
 
 ## pod
 
-The Helm chart runs these commands in its pods; see CONTAINERS.md.
+The Helm chart runs these commands in its pods; see guides/helm.md.
 
 *pod setup* *--namespace* _NAME_ [*--members* _LIST_]
-	Unless a Node has the label quorumfs/member, create the Secret quorumfs-ca and label the first members. If it
-	creates a new CA, all volumes get new identities.
+	Unless a Node has the label quorumfs/member, create the Secret quorumfs-ca and label the first members. Each volume
+	is mounted with an identity of its own, and a new CA replaces all of those.
 
 *pod prepare* *--namespace* _NAME_ *--node* _NAME_ *--state* _DIR_
 	Write the identities and settings of this Node's member. A missing Secret is restored from _DIR_.
@@ -43,7 +43,7 @@ The Helm chart runs these commands in its pods; see CONTAINERS.md.
 	Delete the files of a deleted claim now, or those of all deleted claims. Snapshots keep their data.
 
 *pod purge* /_DIR_
-	Empty that directory after a restore into it has failed. It refuses to touch any other volume.
+	Empty that directory after a restore into it has failed. It refuses a volume that has no unfinished restore.
 
 ## provisioner
 

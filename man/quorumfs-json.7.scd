@@ -159,7 +159,7 @@ kept\_bytes
 
 refused\_writes, last\_refused\_write\_us
 	The number of requests that have failed with ENOSPC or EDQUOT, and the time since the last such failure. That time
-	ignores failures that cannot concern the caller, and is null if there was none.
+	ignores failures of unrelated users and processes, and is null if there was none.
 
 late\_changes, rescued\_changes, rescued\_files
 	The results of interrupted write-back; see CACHING.md.
@@ -172,8 +172,8 @@ The other fields serve to diagnose the mount itself.
 ## service list
 
 An array with the *name*, *volume*, *state*, *should\_run*, *host*, *holder* and *machines* of each service. The state
-is *running*, *starting*, *stopping*, *stopped*, *down*, *standby*, or *held* if a mount has the volume that belongs
-to none of the machines.
+is *running*, *starting*, *stopping*, *stopped*, *down*, *standby* or *held*. The last means that the volume is held
+by an exclusive mount that is not part of the service.
 
 Each machine has *host*, *state* and *last\_reason*. Its state is *waiting*, *starting*, *running*, *stopping*,
 *paused* if one of its units was stopped, *failed* if it has given up, *silent* if it may be frozen, or *absent*.
@@ -190,10 +190,13 @@ The JSON object has *passed* and a list of *workloads*, each with *name*, *resul
 
 ## quota list
 
-The JSON object has *enabled*, which is false before the first *set*; *complete*,
-which is false during a count; and *accounts*. Each account has *kind*, *name*, *id*, *bytes*, *files*, *unlinked\_bytes*,
-*retained\_bytes*, *max\_bytes*, *max\_files*, *max\_retained\_bytes*, *writes\_refused* for that last limit, and
-*own\_limits* or, for a volume, *user\_quotas*.
+The JSON object has *enabled*, *complete* and *accounts*. *enabled* is false before the first *quota set*, and
+*complete* is false while the cluster is still counting the existing files.
+
+An account is a user, a group or a volume. Each has *kind*, *name*, *id*, *bytes*, *files*, *unlinked\_bytes*,
+*retained\_bytes*, *max\_bytes*, *max\_files* and *max\_retained\_bytes*. *writes\_refused* is true while its writes
+fail because it retains too much. For a user or group, *own\_limits* says whether it has limits other than the
+defaults. For a volume, *user\_quotas* says whether the quotas of users and groups apply in it.
 
 # SEE ALSO
 

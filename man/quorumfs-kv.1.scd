@@ -18,8 +18,8 @@ literal leading @. Put "--" before a value that starts with a hyphen.
 
 *put*, *cas* and *txn* store a value in a new file that takes the place of the old one, so open descriptors keep the
 old value. The new file has the same owner, mode, flags, ACL and extended attributes, except capabilities. If the file
-has hard links or is locked, it is overwritten in place instead. That also happens while a mount that has recently
-locked the file still manages its locks.
+has hard links or is locked, it is overwritten in place instead. That can also happen for a while after a program on
+a mount has unlocked the file.
 
 # COMMANDS
 

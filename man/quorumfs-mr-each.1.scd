@@ -142,7 +142,7 @@ a.jpg depends on the copy:
 The same directory in another snapshot, or in the live tree
 	They are removed.
 
-A path that differs only in a later date, with most files unchanged
+A dated copy with most files unchanged, such as /backup/2024-06-01 after /backup/2024-05-31
 	They are removed.
 
 Any other copy on the same filesystem

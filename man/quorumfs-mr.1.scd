@@ -24,7 +24,8 @@ Build a shared object against mr.h:
 cc -shared -fPIC $(pkg-config --cflags quorumfs) -o app.so app.c
 ```
 
-A _JOB_ is a job directory, the job's output path, or its id.
+A _JOB_ is a job directory, the job's output path, or its id. The job's *coordinator* is the process that plans it,
+such as *mr run*. It gives the tasks to the *workers*.
 
 A job gives the right result, or fails, names the cause and keeps the earlier output. A warning reports an assumption,
 or trouble that the job has overcome.
@@ -110,7 +111,7 @@ or trouble that the job has overcome.
 	Print the plan without running it.
 
 *--json*
-	Print progress and the result as JSON lines. *quorumfs*(1) covers names that are not UTF-8.
+	Print progress and the result as JSON lines. *quorumfs-json*(7) covers names that are not UTF-8.
 
 # RESOURCE OPTIONS
 
@@ -151,7 +152,7 @@ or trouble that the job has overcome.
 	or *mr coordinator*.
 
 *--task-records* _N_
-	Give each map task _N_ records instead.
+	Give each map task _N_ records, instead of dividing the input by size.
 
 *--attempts* _N_
 	Fail the job after this many failures of one task. The default is 4. With 1, a command is not started
@@ -235,7 +236,8 @@ application's own state.
 
 # HOSTS
 
-*--launcher* appends a worker's command line. Ctrl-C ends the workers everywhere.
+With *--launcher*, the job runs _COMMAND_ with the command line of a worker as its further arguments. Ctrl-C ends the
+workers everywhere.
 
 A host that lacks one of the following is named in a warning, and the job fails only if no host remains:
 
@@ -371,7 +373,8 @@ reason, up to 1 MiB for each task.
 
 The options of *--sort-key* are b, d, f, g, h, i, M, n, R, r, t and V. The option t sorts the *Times* of
 *quorumfs-mr-tables*(1). Unlike in sort(1), R shuffles the keys the same way in every run. Fields are separated by
-*--field-separator*. With CSV input, a key of several *--key-fields* is divided at TABs.
+*--field-separator*. If the input is CSV and *--key-fields* is above 1, the fields of the key are separated by TABs
+instead.
 
 A key that names its column sorts by value; see *Sort keys* in *quorumfs-mr-tables*(1). A key that gives a position, such as
 2,2n, sorts as in sort(1). There, the option n reads a word or an empty cell as 0.
@@ -417,16 +420,21 @@ host that keeps it.
 ## Named files
 
 The files and directories that a reducer writes into $MR\_FILES appear in the output together with the parts. The counters
-output\_named\_files and output\_named\_bytes count them. The job fails if two reducers make the same file, if it is not
-the last of its chain, and for a link, a special file or a name such as \_SUCCESS. A reducer is not confined, so it must
-not use a cell as a path.
+output\_named\_files and output\_named\_bytes count them. Only the last job of a chain may write such files. The job
+fails if two reducers make the same file. It also fails if one makes a link, a special file or a reserved name such
+as \_SUCCESS.
+
+Nothing keeps a reducer from writing outside $MR\_FILES. Never use a cell as a path without escaping it, because it
+could contain ../ or a slash.
 
 # FAILURES
 
 A resumed job keeps its finished reduce tasks, and map outputs stay in *--workdir* for at least ten minutes. A changed
-mapper or combiner reruns all tasks, and a changed reducer the reduce tasks. A job of the previous release resumes, and
-adds up its totals again. It can only be cancelled if it is older, or is a job of a chain that ran the job before it
-inside its map tasks.
+mapper or combiner reruns all tasks, and a changed reducer the reduce tasks.
+
+You can resume a job that the previous release has started. If it computes totals, its tasks run again. There is one
+exception: that release sometimes ran two jobs of a chain as one, such as a join and its summary. Such a job cannot
+be resumed, and nor can any older job. Cancel it, and start it again.
 
 If two running jobs have the same output, only the first to finish succeeds. If several jobs with that output have stopped,
 only the one that has come furthest is kept. It is removed when another job succeeds, when its input changes, or when space

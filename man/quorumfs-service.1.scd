@@ -18,10 +18,12 @@ A service is a set of systemd units that run on whichever machine has their volu
 *start*, *stop* and *move* work on any machine, and _NAME_ may then also be the path of the volume.
 
 *service add* _NAME_ _UNIT_...
-	Let this machine run the units, and all units that are part of them, whenever it has the volume. They are stopped,
-	and can start in no other way. A missing volume is created. If it has neither files nor a service, it gets a copy of
-	the mount point. The command returns when the service runs on some machine, unless it is stopped. It can be
-	repeated, and an omitted option then keeps its value.
+	Let this machine run the units, and all units that are part of them, whenever it has the volume. The command stops
+	the units, and from then on they start only while this machine has the volume.
+
+	A missing volume is created. If the volume is empty and has no service yet, the files in the mount point are copied
+	into it. The command returns when the service runs on some machine, and does not wait after *service stop*. You can
+	repeat it, and an omitted option then keeps its value.
 
 *--mountpoint* _DIR_
 	Where the units keep their data. The default is /srv/_NAME_. The option is required if a unit names a directory
@@ -44,8 +46,8 @@ A service is a set of systemd units that run on whichever machine has their volu
 	the states.
 
 *service stop* _NAME_
-	Stop the service until *service start*, also through reboots. The command returns when no machine can answer and
-	the volume is free.
+	Stop the service until *service start*, also through reboots. The command returns when the units can no longer be
+	running on any machine, and the volume is free.
 
 *service start* _NAME_
 	Undo that, and make the machines that have failed try again. The command fails with their reasons if all give up.
@@ -55,7 +57,8 @@ A service is a set of systemd units that run on whichever machine has their volu
 	does, and the command fails with the cause.
 
 *--wait* _TIME_
-	How long *add*, *start*, *stop* and *move* wait for the units. The default is 10m. The order stays in force afterwards.
+	How long *add*, *start*, *stop* and *move* wait for the units. The default is 10m. If the time runs out, the cluster
+	still carries out the request.
 
 *service contend* _NAME_ [*--clean-up*]
 	The program of quorumfs-volume@_NAME_.service. On SIGHUP, it replaces itself with the installed program, and its
@@ -67,7 +70,7 @@ A service is a set of systemd units that run on whichever machine has their volu
 	keeps pages that the cluster has refused. With *--force*, the mount loses its unsaved data.
 
 *service resume*
-	Undo that, and restore settings that a purge has deleted.
+	Undo that. If *apt purge* has deleted this machine's settings, restore them too.
 
 # EXAMPLES
 

@@ -169,8 +169,8 @@ directory made by *init* or *join*, it starts only that node and its mount.
 ## down
 
 Unmounts _DIR_/mnt and stops the processes that *up* started. The nodes stop only after the mounts have stored their
-changes. Other mounts stay mounted. The data is kept, but files that are still open in _DIR_/mnt stop working. Without
-*--force*, nothing is stopped while _DIR_/mnt keeps refused pages.
+changes. Other mounts stay mounted. The data is kept, but files that are still open in _DIR_/mnt stop working. If the
+mount has pages of a mapping that the cluster had no space for, the command stops nothing without *--force*.
 
 *--dir* _DIR_
 	The directory given to *up*. Required.

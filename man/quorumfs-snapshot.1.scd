@@ -19,9 +19,9 @@ quorumfs-snapshot - take snapshots, and restore files from them
 
 *snapshot* _VERB_ *--volume* _PATH_ ...
 	Use the snapshots and the schedule of one volume, which keep nothing else. *delete --all* deletes all of them.
-	Wherever a command is given a path in the volume, their names hide those of the cluster's snapshots.
-	After a switch to a standby, the old source keeps a volume's snapshots even if the new source deletes that volume. Use the
-	_PATH_ that *list* shows for them.
+	A command that is given a path in the volume finds these snapshots too. SNAPSHOTS.md describes what happens if the
+	cluster has one of the same name. After a switch to a standby, the old source keeps a volume's snapshots even if the
+	new source deletes that volume. Use the _PATH_ that *list* shows for them.
 
 *snapshot list* [*--json*]
 	Show the snapshots, the space that they retain, and the schedules.
@@ -39,8 +39,8 @@ quorumfs-snapshot - take snapshots, and restore files from them
 
 *snapshot schedule* [*--hourly* _N_] [*--daily* _N_] [*--weekly* _N_] [*--every* _TIME_ *--keep* _N_] [*--off*]
 	Replace the schedule, which keeps the newest _N_ snapshots of each kind. This needs the role admin. Without
-	options, show the schedule. A standby relies on the snapshots of *--every*. While the cluster has one, a new schedule
-	therefore keeps that period, unless you give *--every* or *--off*.
+	options, show the schedule. A standby relies on the snapshots of *--every*. While the cluster has a standby, a new
+	schedule therefore keeps that period, unless you give *--every* or *--off*.
 
 *snapshot schedule --when-full* keep-day|keep|delete
 	Choose which scheduled snapshots a write may delete when it finds the disks full. A write that needs the space of
@@ -52,9 +52,9 @@ quorumfs-snapshot - take snapshots, and restore files from them
 	With *--renames*, a removal and an addition of the same inode are one line (R), which also covers what has moved
 	with a directory. In JSON, such a change is renamed, and has the field from.
 
-The time of *snapshot diff*, of an increment, and of *undelete* in place with an identity depends on the changes that
-the snapshots retain, not on the size of the tree. *snapshot diff* reports a directory as changed only for its owner,
-permissions or attributes, and warns of omitted volumes.
+*snapshot diff* does not walk the whole tree. It takes longer the more changes the snapshots retain. The same is true
+of an incremental backup, and of *undelete* if it has an identity and no *--to*. *snapshot diff* reports a directory
+as changed only for its owner, permissions or attributes, and warns of omitted volumes.
 
 ## undelete
 
@@ -93,7 +93,8 @@ direct method. Copying through a mount differs in these ways:
 - Each _PATH_ must be in a mount, and *--replace* is not available.
 - The command reports the entries that the user may not read or create, restores the others, and exits with 1.
 - A volume becomes a plain directory. The restored files belong to the user, and lack inode flags and privileged
-  attributes. Another user's file loses its set-ID bits, and a group that cannot be kept loses its extra rights.
+  attributes. Another user's file loses its set-ID bits. If the user may not give a file its old group, its new group
+  gets no more rights than others have.
 - The schedule can delete the snapshot while the command runs.
 - If a directory above _PATH_ has since moved to another parent, give the former path and *--to*.
 - To restore a hard link, the command must find the file's other name. If that has been renamed, it is found only below

@@ -19,11 +19,13 @@ copies.
 
 *standby sync*
 	Wait until the standby has the snapshot that is now the source's newest. On the source, wait for all standbys.
-	The command takes no snapshot, and it fails if the transfer has stopped, withholds a file or stays silent.
+	The command takes no snapshot, and it fails if the transfer has stopped or does not report. It also fails if a file
+	is left out because the source cannot read it.
 
 *standby verify* [*--repair*]
 	Compare the latest copy with its origin, and print the files that differ. With *--repair*, compare with the
-	source's newest snapshot, fetch the differences and publish a new copy. Data that only the standby can read stays.
+	source's newest snapshot, fetch the differences and publish a new copy. If the source can no longer read some data,
+	the standby keeps its own copy of that data.
 
 *standby set*
 	Print or change this machine's *--via*, *--rate*, *--max-lag* and *--skip-damaged*.
@@ -45,9 +47,10 @@ copies.
 
 *standby follow* [_TOKEN_] [*--force*]
 	Make this cluster a standby of the one that made the token, or give a standby a new token. The cluster must be
-	empty, or share its past with the other. If it has files in a volume with *--no-snapshots*, the command needs *--force*,
-	because no snapshot can save them. They are deleted if the new source lacks that volume. Without _TOKEN_, this
-	command and *standby push* ask for it or read it from stdin, so that no other user can see it.
+	empty, or hold a copy of the same filesystem, as a former source or standby does. If it has files in a volume with
+	*--no-snapshots*, the command needs *--force*, because no snapshot can save them. They are deleted if the new source
+	lacks that volume. Without _TOKEN_, this command and *standby push* ask for it or read it from stdin, so that no
+	other user can see it.
 
 *standby push* [_TOKEN_]
 	Make the demoted cluster that printed the token a standby, and send this cluster's snapshots to it.

@@ -81,8 +81,9 @@ The changes apply to the running node of a machine that *init* or *join* has set
 
 ## scrub
 
-Makes every member verify its data on disk now and repair damage from the other members. Interrupting the command
-stops no pass. The exit code is 1 if damage remains or a member refuses, and otherwise 3 if a member does not answer.
+Makes every member verify its data on disk now and repair damage from the other members. If you interrupt the
+command, the members keep scrubbing. The exit code is 1 if damage remains or a member refuses, and otherwise 3 if a
+member does not answer.
 
 *--node* _ID_
 	Scrub only this member.

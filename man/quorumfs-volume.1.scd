@@ -18,10 +18,10 @@ See VOLUMES.md. All subcommands but *list* and *export* need the role admin. *--
 
 *volume create*|*set* _PATH_ [*--size* _SIZE_] [*--files* _N_] [*--retained* _SIZE_] [*--no-user-quotas*|*--user-quotas*]
 	Make a new or empty directory a volume, or change its limits. 0 means no limit. With *--no-snapshots*, *create*
-	keeps the contents out of snapshots. *--retained* is as for *quota*, which shows it. With *--no-user-quotas*,
-	the volume's files are charged to no user or group. *--no-scheduled-snapshots* keeps the contents out of the cluster's
-	future scheduled snapshots only, and *--scheduled-snapshots* ends that. Listing the volume in such a snapshot
-	fails with ENODATA.
+	keeps the contents out of snapshots. *--retained* limits the old data that snapshots keep of the volume, and *quota
+	list* shows that amount. With *--no-user-quotas*, the volume's files are charged to no user or group.
+	*--no-scheduled-snapshots* keeps the contents out of the cluster's future scheduled snapshots only, and
+	*--scheduled-snapshots* ends that. Listing the volume in such a snapshot fails with ENODATA.
 
 *volume create*|*set* _PATH_ *--exclusive*, *volume set* _PATH_ *--shared*
 	Choose whether the containers of only one host can use the volume at a time. *set* fails while it has a live holder.
