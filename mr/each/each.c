@@ -167,10 +167,12 @@ static const char *find_script(char *const *words, unsigned operands)
 }
 
 /* Many programs take code in an argument, such as su, awk and python. Its quotes, operators or several words give it
- * away. ssh and watch join all their arguments into a script. */
+ * away. ssh and watch join all their arguments into a script, unless they are the pattern of a search. */
 static const char *find_name_in_code(char *const *words)
 {
     bool joins_words = false;
+    bool only_searches =
+        words[0] && fnmatch("@(?(z|bz|xz|zstd)?([ef])grep|rg|ag)", basename(words[0]), FNM_EXTMATCH) == 0;
     for (size_t i = 0; words[i]; i++) {
         const char *word = words[i], *placeholder = find_placeholder(word);
         if (placeholder && (joins_words || strpbrk(word, "\"'`$;|&<>\n") || word + strcspn(word, " \t(") < placeholder))
@@ -179,7 +181,7 @@ static const char *find_name_in_code(char *const *words)
         bool starts_shell = text_word_position("su runuser sg flock script", basename(word)) >= 0;
         const char *script = is_shell || starts_shell ? find_script(words + i + 1, starts_shell) : NULL;
         if (script && find_placeholder(script)) return script;
-        joins_words |= text_word_position("ssh watch", basename(word)) >= 0;
+        joins_words |= !only_searches && text_word_position("ssh watch", basename(word)) >= 0;
     }
     return NULL;
 }
