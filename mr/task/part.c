@@ -106,12 +106,17 @@ static void write_row_of_lines(struct sink *s, struct slice line)
         write_row_of_line(s, line);
         return;
     }
-    if (p->open_row.n) put_u8(&p->open_row, '\n');
+    size_t start = p->open_row.n;
+    if (start) put_u8(&p->open_row, '\n');
     put_bytes(&p->open_row, line);
     if (p->open_row.n > MR_PAIR_MAX) refuse_quotes(p);
     if (!has_quote) return;
-    struct csv_scan scan = {MR_QUOTED_TABS, p->open_row.p, p->open_row.n, .limit = SIZE_MAX, .at_end = true};
+    /* The earlier lines end inside quotes, so a quote in the place of their line end stands for them all. */
+    struct csv_scan scan = {MR_QUOTED_TABS, p->open_row.p + start, p->open_row.n - start, .limit = SIZE_MAX,
+                            .at_end = true};
+    if (start) p->open_row.p[start] = '"';
     mr__csv_scan(&scan);
+    if (start) p->open_row.p[start] = '\n';
     if (scan.fault == CSV_TEXT_AFTER_QUOTE) refuse_quotes(p);
     if (scan.fault) return;
     write_row_of_line(s, buf_slice(&p->open_row));
