@@ -203,6 +203,7 @@ static void run_assigned(struct local *l)
                                      .map = (uint32_t)(result.lost[i] >> 32),
                                      .output = (uint32_t)result.lost[i]});
     step(l, (struct sched_event){.kind = kinds[result.outcome],
+                                 .is_certain = result.is_certain,
                                  .phase = e.phase,
                                  .worker = 1,
                                  .task = e.task,

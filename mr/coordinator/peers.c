@@ -219,6 +219,7 @@ static void conclude(struct peer *p, struct task_result *r)
     if (c->run->pieces && mr__result_drops_pieces(r)) drop_pieces(c);
     e.stored = is_stored(c, r);
     e.digest = r->digest;
+    e.is_certain = r->is_certain;
     e.skipped = doubtful_skips(c, r);
     e.has_pairs = r->counters.built_in[MR_MAP_PAIRS] > 0;
     c->result = r;

@@ -567,7 +567,7 @@ void mr__report(struct buf *b, const struct mr_options *o, const struct job *j, 
         return;
     }
     buf_printf(b, "%s task %u failed", map ? "map" : "reduce", r->no);
-    if (attempts > 1) buf_printf(b, " %u times; last error", attempts);
+    if (attempts > 1 && !r->is_certain) buf_printf(b, " %u times; last error", attempts);
     buf_printf(b, ": %.*s", (int)r->why.n, r->why.p);
     buf_printf(b, "\n  program: %s", map ? j->map : j->reduce);
     if (host) buf_printf(b, "\n  host:    %s", host);

@@ -575,14 +575,14 @@ static void distrust(struct sched *s, const struct task *t, uint32_t machine)
     }
 }
 
-static void failed(struct sched *s, struct task *t, struct attempt *a)
+static void failed(struct sched *s, struct task *t, struct attempt *a, bool is_certain)
 {
     uint32_t worker = a->worker, no = a->no;
     s->facts.failed++;
     t->failures++;
     remember_failure(t, find_worker(s, worker));
     end_attempt(s, t, a);
-    give_up_if(s, t, t->failures >= s->config.attempts, worker, no);
+    give_up_if(s, t, is_certain || t->failures >= s->config.attempts, worker, no);
 }
 
 /* An attempt that skipped records counts only when the other machines have had their say. */
@@ -601,7 +601,7 @@ static void finished(struct sched *s, struct task *t, struct attempt *a, const s
     } else if (any_worker(s, t, is_credible)) {
         end_attempt(s, t, a);
     } else {
-        failed(s, t, a);
+        failed(s, t, a, false);
     }
 }
 
@@ -616,7 +616,7 @@ static void ended(struct sched *s, const struct sched_event *e)
     } else if (e->kind == SCHED_DONE) {
         finished(s, t, a, e);
     } else if (e->kind == SCHED_FAILED) {
-        failed(s, t, a);
+        failed(s, t, a, e->is_certain);
     } else {
         end_attempt(s, t, a);
         count_loss(s, t, e->worker, e->attempt);

@@ -63,6 +63,7 @@ struct sched_event {
     uint64_t skipped;              /* the same: records on which a user's mapper failed (blame.h) */
     bool has_pairs;                /* the same: it is not empty */
     bool stored;                   /* the same: it has a copy that all can reach, so it does not need its worker */
+    bool is_certain;               /* of a failure: another attempt would fail too */
 };
 
 enum sched_effect_kind {

@@ -73,6 +73,7 @@ struct task_result {
     uint32_t no, attempt;
     enum task_outcome outcome;
     bool lacks_space;                  /* A full disk or quota has caused the failure. */
+    bool is_certain;                   /* The data have caused it, so another attempt would fail too. */
     uint64_t *lost;                    /* mr__output_tag()s */
     size_t lost_n;
     uint64_t digest;                   /* of a map output (shuffle.h) */

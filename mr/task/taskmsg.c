@@ -4,7 +4,8 @@
  *   mark; u32 name depth; and bytes32 name (empty: the path). A u32 count of further whole files follows, each with
  *   the same fields from the path on, except offset, length and stream length.
  * - RESULT is u8 phase; u32 task, attempt; u8 outcome (0 done, 1 failed, 2 map outputs unreadable, 3 unreachable;
- *   plus 128 for lack of space); u64 digest of a map output (CRC of its blocks' headers << 32 | CRC of its header
+ *   plus 128 for lack of space or 64 for a fault of the data); u64 digest of a map output
+ *   (CRC of its blocks' headers << 32 | CRC of its header
  *   and index); u32 n, n x u64 lost; bytes32 reason, stderr, counters; and the piece of a map task that has written
  *   one. Outcome 2 with nothing lost means that all pieces are gone.
  *
@@ -17,6 +18,7 @@
 #include "mr/util.h"
 
 #define LACKS_SPACE 0x80U /* in the byte of the outcome */
+#define IS_CERTAIN  0x40U
 
 void mr__task_free(struct task *t)
 {
@@ -131,12 +133,13 @@ static void code_counters(struct codec c, struct counters *counters)
 
 static void code_result(struct codec c, struct task_result *r)
 {
-    unsigned outcome = r->outcome | (r->lacks_space ? LACKS_SPACE : 0);
+    unsigned outcome = r->outcome | (r->lacks_space ? LACKS_SPACE : 0) | (r->is_certain ? IS_CERTAIN : 0);
     code_at_most(c, r->phase, SCHED_REDUCE);
     code_u32(c, r->no);
     code_u32(c, r->attempt);
     code_u8(c, outcome);
-    if (c.reads) r->outcome = (enum task_outcome)(outcome & ~LACKS_SPACE);
+    if (c.reads) r->outcome = (enum task_outcome)(outcome & ~(LACKS_SPACE | IS_CERTAIN));
+    if (c.reads) r->is_certain = outcome & IS_CERTAIN;
     if (c.reads) r->lacks_space = outcome & LACKS_SPACE;
     code_u64(c, r->digest);
     code_count(c, r->lost, r->lost_n, sizeof *r->lost);
