@@ -12,8 +12,8 @@ quorumfs-mr-tables - summarize, join, filter and sort tables with MapReduce jobs
 
 # DESCRIPTION
 
-A table is CSV, JSON Lines, or lines that are divided into fields. *quorumfs-mr*(1) has the options and rules that apply
-to all jobs.
+A job reads a table if it has *--header*, *--input-format csv* or *jsonl*, or an option that divides or selects columns. The
+keys of other lines and pairs are bytes. *quorumfs-mr*(1) has the options and rules that apply to all jobs.
 
 A job needs no mapper if its options say what to do. With *--by* or *--compute* it is a summary, and with *--sort-key* a
 sort. With only *--where* or *--columns*, it copies the selected rows in their order, or gives them to *--reduce*.
@@ -21,8 +21,16 @@ sort. With only *--where* or *--columns*, it copies the selected rows in their o
 # TABLE OPTIONS
 
 *--header*
-	Treat the first record of each file as a header, and also each row that equals it. A row with its names fails the
-	job if their order or case differs, or all are numbers. Commands get the header with every split, and applications never.
+	Treat the first record of each file as a header. Commands get it with every split, and applications never.
+
+*--type* _COLUMN_=*text*|*number*|*time*[:_FORMAT_]
+	Say how a column sorts and compares; see *Types*. It may be repeated.
+
+*--fill-rows*
+	Give a row that is shorter than the header empty cells at its end.
+
+*--comment* _C_
+	Leave out the lines that start with this character.
 
 *--columns* _LIST_
 	Give a built-in mapper only these columns, by name or number.
@@ -74,8 +82,8 @@ Figures are printed as by the reducers of the same names, and a sum cannot overf
 group has no other cells, its sum is 0 and its minimum, maximum and mean are empty. A row with one unreadable cell is bad
 as a whole.
 
-*min* and *max* also take *Times*, and print them as they were written. Numbers in the same group must be times of one
-unit, or the job fails.
+*min* and *max* also take *Times* and columns with a *--type*, and print such cells as they were written. Numbers beside
+times must be times of one unit, or the job fails.
 
 The result has TABs and quotes like that of a join. Its header has names such as town, count and sum\_units. It is
 written for *--output-header*, for CSV output with *--header*, and for a next job that has *--header*.
@@ -85,7 +93,7 @@ written for *--output-header*, for CSV output with *--header*, and for a next jo
 With *--with* and *--on*, a summary groups the rows that a join would write; see *JOINS*. *--by* and *--compute* name the
 columns of those rows, while *--where* applies to the input. For example, this sums the orders of each shop's town:
 
-	--input orders.csv --with shops.csv --on shop --by town --compute sum:amount
+	\--input orders.csv --with shops.csv --on shop --by town --compute sum:amount
 
 The other table must fit into three quarters of *--memory*, and each of its rows must have the right number of fields.
 Otherwise the job is refused; use *--app join*, and summarize after *--then*. An unreadable cell of the other table makes the rows
@@ -139,23 +147,74 @@ the other table. After any other job, they describe both tables.
 
 ## Cells and keys
 
-Only *--input-format csv* reads quotes, and keeps every byte inside them. Its default separator is a comma. Other formats
-fail if they would cut a quoted field that the job uses. An unclosed quote, or text after a closing one, fails the job; in a
-log with spaces, it only makes that line bad.
+Only *--input-format csv* reads quotes, and keeps every byte inside them. Its default separator is a comma. The keys of a
+summary, a join, sorted groups and the mapper identity compare in Unicode's form NFC.
 
-A key of a summary, a join, sorted groups or the mapper identity loses the spaces around it, unless they are inside its
-quotes, and compares in Unicode's form NFC. Oslo and OSLO differ, and so do 1 and 01.
+[[ *Input*
+:[ *Result*
+|  Spaces around a key
+:  They are dropped, unless they are inside its quotes.
+|  Oslo and OSLO, or 1 and 01
+:  These are different keys.
+|  A quoted field that another format would cut
+:  The job fails if it uses that field.
+|  An unclosed quote, or text after a closing one
+:  The job fails. In a log with spaces, only that row is bad.
 
 ## Bad rows
 
-These rows fail a job that uses columns, unless *--skip-bad* leaves them out:
+A bad row fails a job that uses columns, unless *--skip-bad* leaves it out.
 
-- The row has more or fewer fields than the header. A separator after the last column is ignored if every row has one.
-- It is the last row apart from footnotes, and its first cell is a label such as Total.
-- A cell that the job uses is not UTF-8, or not the number or time that it needs.
+[[ *Input*
+:[ *Result*
+|  More fields than the header
+:  The row is bad, unless the job only counts rows.
+|  Fewer fields, as in a comment or a footer
+:  The row is bad; see *--fill-rows* and *--comment*.
+|  A separator after the last column
+:  It is ignored if every row has one.
+|  A last row with a label such as Total
+:  It is bad if this job or a later one of the chain could add it to other rows.
+|  A NUL
+:  The row is bad.
+|  A used cell that is not UTF-8 or lacks its type
+:  The row is bad.
+|  A blank line, or an empty row of a spreadsheet
+:  It is not bad.
+|  A row that equals a header of several names
+:  It is left out. If all names are numbers, the job fails.
+|  These names in another order or case
+:  The job fails.
+|  Files with different headers
+:  The job fails, unless it selects its columns by name.
+|  Only empty files, with *--header*
+:  The job fails.
 
-Blank lines and the empty rows of a spreadsheet are not bad. A job that uses columns also fails if no file has a header. All files
-must have the same header, unless the job selects its columns by name.
+## Types
+
+*--type* applies to sort keys, conditions, periods, *min* and *max*. A _FORMAT_ has the conversions of *strptime*(3), except
+%Z and weeks. If it has a day or month but no year, the year follows it after an @. A join takes no *--type*.
+
+[[ *Cells*
+:[ *Type*
+|  02134 and 02134-1234
+:  zip=text
+|  5, 5.0 and 5e0, which are then equal
+:  n=number
+|  12/31/2024
+:  day=time:%m/%d/%Y
+|  31.12.2024 08:15 +0100
+:  'ts=time:%d.%m.%Y %H:%M %z'
+|  2022-07
+:  month=time:%Y-%m
+|  Jan 9 15:11:00, as in syslog
+:  '1=time:%b %d %T@2024'
+
+## Chains
+
+A built-in job after *--then* that selects columns takes over what the job before it knows about its result, unless it
+has *--input-format* or *--field-separator*. It gets the format of copied rows, and the header if it names a column.
+A column that is copied or is a key keeps its type.
 
 ## JSON Lines
 
@@ -177,47 +236,78 @@ a join. A join must follow after *--then*, and its *--with* needs a job of its o
 A row must meet every *--where*. A condition names a column of the file, whether or not the job selects it. In a join, it
 applies to the input. Quote it for the shell, and put a name that contains an operator in double quotes.
 
-_COLUMN_=_TEXT_, _COLUMN_!=_TEXT_
-	Compare the cell as a key. An empty _TEXT_ stands for an empty cell. A cell such as 5.0 for the _TEXT_ 5 fails the
-	job, unless another condition drops its row.
-
-_COLUMN_<_VALUE_, and likewise <=, > and >=
-	Compare numbers or *Times*. An empty cell fails the condition. Any other text makes the row bad,
-	unless it fails another condition. A date as _VALUE_ is midnight, so write ts<2024-06-01 to include all of May. With a
-	column that has only dates, it compares days.
-
-_COLUMN_~_REGEX_, _COLUMN_!~_REGEX_
-	Search the cell for a pattern, as the application grep does.
+[[ *Condition*
+:[ *Result*
+|  town=Oslo, town!=Oslo
+:  The cell is compared as a key, or by its *--type*.
+|  town=
+:  Only an empty cell matches.
+|  n=100000 with the cell 1e+05
+:  It matches.
+|  n=5 with the cell 5.0 or 5e0
+:  Without a *--type*, the job fails unless another condition drops the row.
+|  n<5, and likewise <=, > and >=
+:  It compares numbers or *Times*, or by the *--type*. An empty cell fails it.
+|  n<5 with other text
+:  The row is bad, unless it fails another condition.
+|  ts<2024-06-01
+:  A date is midnight, so this includes all of May. An untyped column of dates compares days.
+|  uri~_REGEX_, uri!~_REGEX_
+:  The cell is searched as by the application grep.
 
 ## Times
 
-Conditions, periods, *min*, *max* and the sort option t read the same times:
+Conditions, periods, *min*, *max* and the sort option t read these times without a _FORMAT_:
 
-- A date is 2024-05-31, 2024/05/31, 20240531 or 31/May/2024. A time of day such as 8:15 pm or 08:15:00.25 may follow, and
-  then a zone such as Z, -03, +02:00 or CEST. The default is UTC. Brackets may enclose it all.
-- A number is 20240531081500, or counts seconds, milliseconds, microseconds or nanoseconds since 1970. Its length
-  gives the unit, from 1973 to 2286. Two numbers are compared as numbers, except by t.
+[[ *Input*
+:[ *Result*
+|  2024-05-31, 2024/05/31, 20240531, 31/May/2024
+:  It is a date. Brackets may enclose a time.
+|  8:15 pm or 08:15:00.25 after a date
+:  It is the time of day.
+|  Z, -03, +02:00 or CEST after that
+:  It is the zone. The default is UTC.
+|  20240531081500
+:  It is a date with its time of day.
+|  1717143300, also with 3, 6 or 9 more digits
+:  It counts since 1970, and its length gives the unit from 1973 to 2286. 0 is the start of 1970.
+|  Two numbers
+:  They are compared as numbers, except by t.
+|  240531, CST, ET, Europe/Paris, or a following -10
+:  The time is uncertain, so the row is bad.
+|  A date where a time of day is needed
+:  The row is bad.
+|  Several units, or only numbers like 2024053108
+:  The job fails.
+|  Numbers after the times, of which only some can be zones, or all like +2
+:  The job fails.
 
 Where spaces divide the fields, a time continues in the next ones. In other tables, only a range such as day,time:t or
 hour:day..time joins columns.
-
-A row is bad if its time is uncertain: a number such as 240531, a zone such as CST, ET or Europe/Paris, a following -10,
-or a date without the time of day that the result needs. The job fails if a column counts in several units, or if only some of the
-numbers after its times can be zones, or all are like +2. 0 is the start of 1970. A column of numbers such as 2024053108, which may be
-dates with an hour, fails the job.
 
 ## Sort keys
 
 With the mappers sort and identity, *--sort-key* takes _NAME_[,_NAME_][:_OPTS_]. If a number is the name of another column,
 write 2,2r for the position or 2:r for the name.
 
-Without options or with r alone, a name sorts by value, as does a field of JSON Lines. Values are numbers, dates, or times
-of day and durations such as 9:55. Other text follows them in byte order, and empty cells come last, also with r. A date that
-the job cannot read, such as 12/31/2023, makes its row bad, as do (500), 500-, and with *--limit* 9 kg.
-A column that mixes these kinds, or currency signs, fails the job.
+Without options or with r alone, a column sorts by its *--type*. If it has none, a name sorts by value, as does a field of
+JSON Lines:
 
-The options n and g read only numbers, and t only times. Any other cell with a digit then makes its row bad. The option b
-compares text.
+[[ *Cells*
+:[ *Result*
+|  Only numbers, only dates, or only times such as 9:55
+:  They sort by value.
+|  Only text, which includes (500) and 9 kg
+:  It sorts in byte order.
+|  Several of these kinds, or of currency signs
+:  The job fails, and names two cells and a *--type*.
+|  Empty cells
+:  They come last, also with r.
+|  A date such as 12/31/2023
+:  The row is bad.
+
+The options n and g read only numbers, and t only times. Other text then follows them, but a cell with a digit makes its row
+bad. The option b compares text.
 
 ## Named columns
 
@@ -238,16 +328,22 @@ Without a column name, only blank lines and *sep=* may precede the header.
 These rules apply to the cells that built-in programs read as numbers. Commands must print plain numbers.
 
 With *--decimal-mark*, the other mark, a space or an apostrophe may separate the thousands, and a number that does not fit
-makes its row bad. Without it, a number is read if it has only one meaning, as 2,5 and 1,234.5 do. An ambiguous number fails
-the job, even with *--skip-bad*:
+makes its row bad. Without it, an ambiguous number fails the job, even with *--skip-bad*:
 
-- 1,234 is always ambiguous, and so is 1.234 in a column that has a decimal comma.
-- Unless its column has a number such as 2.5, 1.234 is also ambiguous in a file with semicolons, or if the job reads a
-  decimal comma anywhere.
+[[ *Input*
+:[ *Result*
+|  2,5 or 1,234.5
+:  It has one meaning, and is read.
+|  1,234
+:  It is ambiguous.
+|  1.234 in a column with a decimal comma
+:  It is ambiguous.
+|  1.234 in a file with semicolons, or if the job reads a decimal comma anywhere
+:  It is ambiguous, unless its column has a number such as 2.5.
+|  5% or $5
+:  It is 5 if every number of the column has that sign. Different signs fail the job.
 
 This doubt passes along a chain, and to the reader of a saved result through table\_numbers\_in\_doubt in \_counters.
-
-A currency or percent sign is dropped if every number of the column has it, so 5% is read as 5. Different signs fail the job.
 
 # OUTPUT
 
@@ -269,7 +365,7 @@ table\_rows\_read
 	The rows of the input. It is the sum of the next six counters.
 
 table\_rows\_header, table\_rows\_blank, table\_rows\_filtered, table\_rows\_skipped
-	Headers and the lines above them, blank rows that were ignored, and the rows that *--where* and *--skip-bad* left out.
+	Headers with the lines above them and comments, blank rows that were ignored, and the rows that *--where* and *--skip-bad* left out.
 
 table\_where\_1, table\_where\_2, ...
 	The rows that each *--where* left out. A row counts for the first condition that it fails.

@@ -198,7 +198,7 @@ application's own state.
 	Read records of _N_ lines.
 
 *--encoding* [*utf-8,*]_NAME_
-	Convert the input from this encoding to UTF-8. Write *utf-8,latin1* for a mix of files. Only those that are not valid
+	Convert the input from this encoding to UTF-8. Write *utf-8,latin1* for a mix of files. Only those that are not mostly
 	UTF-8 are then converted from latin1.
 
 *--raw-input*
@@ -341,8 +341,8 @@ directory, it uses the whole path.
 - A byte order mark selects UTF-8, UTF-16 or UTF-32. It is removed, also at the start of a later line.
 - *--encoding* converts other files from any encoding in *iconv --list*. It refuses a file that is UTF-8
   already, unless you write the encoding as in *utf-8,latin1*.
-- A NUL fails the job, and so does invalid UTF-8 in a key or in the text that a built-in mapper uses. A command gets
-  invalid UTF-8 in its input unchanged. So does the built-in grep, if its pattern is ASCII.
+- A line is bad if it has a NUL, or invalid UTF-8 in a key or in the text that a built-in mapper uses. A command gets
+  other invalid UTF-8 unchanged. So does the built-in grep, if its pattern is ASCII.
 - With *--raw-input*, none of this applies, and only LF ends a line.
 
 Pairs and fixed-size records are never converted. Whole files are converted only for wc, ii and grep, or with
@@ -407,7 +407,7 @@ Two refusals guard against a loss of data, even with *--force*:
   refuses if one was skipped or has changed.
 
 In a chain, a later job reads the lines or pairs exactly as the earlier one wrote them, unless it has
-*--encoding*. It sees an *--output-header* only if it has *--header*. The final \_skipped,
+*--encoding*. It sees an *--output-header* only if it has *--header* or names a column. The final \_skipped,
 skipped\_records and your own counters cover all jobs; the other counters describe the last one. The result of each job is
 stored until the next one has finished.
 
@@ -442,6 +442,7 @@ is short.
 
 A task is stuck after *--task-timeout* without reading, writing or counting. A job fails when a task has failed *--attempts*
 times, or has lost its worker ten times that number, which is 40 times by default. A retry prefers another machine.
+A built-in program that meets bad data fails the job at once.
 
 # HADOOP STREAMING
 

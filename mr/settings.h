@@ -48,6 +48,12 @@ struct mr_query_settings {
     char *by, *compute, *missing; /* lists with commas */
     const char **where;
     size_t where_n;
+    struct mr_types_text {
+        char *p; /* each --type with a NUL */
+        size_t n;
+    } types;
+    bool fills_rows;
+    char comment;
     uint64_t limit;
     char decimal_mark;
     bool blanks; /* --field-separator blanks; the separator of the options is then a space */

@@ -91,6 +91,16 @@ static const char *take_condition(void *field, const char *value)
     return NULL;
 }
 
+static const char *take_type(void *field, const char *value)
+{
+    struct mr_types_text *types = field;
+    size_t length = strlen(value) + 1;
+    types->p = xrealloc(types->p, types->n + length);
+    memcpy(types->p + types->n, value, length);
+    types->n += length;
+    return NULL;
+}
+
 static const char *take_hosts(void *field, const char *value)
 {
     *(const char **)field = value;
@@ -161,6 +171,13 @@ static const struct option_row options[] = {
      .call = take_condition, .verbs = TASKS, .tag = DEFINES},
     {"--missing LIST", OPTION_CALL, FIELD(query.missing), "read these cells as empty, such as NA,- or COLUMN=NA",
      .call = take_items, .verbs = TASKS, .tag = DEFINES},
+    {"--type COLUMN=TYPE", OPTION_CALL, FIELD(query.types),
+     "compare a column as text, number, time or time:FORMAT, as in day=time:%d.%m.%Y; may be repeated",
+     .call = take_type, .verbs = TASKS, .tag = DEFINES},
+    {"--fill-rows", OPTION_ON, FIELD(query.fills_rows),
+     "give a row that is shorter than the header empty cells at its end", .verbs = TASKS, .tag = DEFINES},
+    {"--comment C", OPTION_CALL, FIELD(query.comment), "leave out the lines that start with this character",
+     .call = mr_take_separator, .verbs = TASKS, .tag = DEFINES},
     {"--csv-escape C", OPTION_CALL, FIELD(s.csv_escape), "escapes a quote inside CSV quotes; Spark writes '\\'",
      .call = mr_take_separator, .verbs = TASKS, .tag = DEFINES},
     {"--field-separator C", OPTION_CALL,
@@ -409,7 +426,8 @@ static const char *earlier_param(const struct option_list *params, const char *l
 static void check_override(struct mr_args *a, const struct option_row *row, const char *value)
 {
     const char **last = &a->values[row - options];
-    if (row->kind == OPTION_LIST || row->call == take_items || row->call == take_condition) return;
+    if (row->kind == OPTION_LIST || row->call == take_items || row->call == take_condition || row->call == take_type)
+        return;
     warn_of_override(row, row->call == take_param ? earlier_param(&a->params, value) : *last, row, value);
     *last = value;
     for (const struct option_row *other = options; (row->tag & PROGRAM) && other->name; other++) {
@@ -536,5 +554,6 @@ void mr_args_free(struct mr_args *a)
     free(a->query.compute);
     free(a->query.missing);
     free(a->query.where);
+    free(a->query.types.p);
     buf_free(&a->definition);
 }

@@ -101,10 +101,11 @@ static bool mimics_number(struct mr_ctx *c, struct dialect d, struct slice value
     return true;
 }
 
-/* The reducers sort and identity copy the records, and a plain line that is all key is no cell. */
+/* The reducers sort and identity copy the records, and the keys of plain lines are bytes. */
 static bool groups_by_cells(const struct program_context *task, bool has_value)
 {
     const struct format *f = task->format;
+    if (!mr__has_cells(f)) return false;
     if (!task->reducer || strcmp(task->reducer, "sort") == 0 || strcmp(task->reducer, "identity") == 0) return false;
     return f->input == MR_IN_CSV || (mr__reads_lines(f) && (has_value || f->table.columns || f->text.header));
 }

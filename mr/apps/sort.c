@@ -102,10 +102,42 @@ static struct slice select_key(struct sorting *s, const struct sort_key *key, st
     return text;
 }
 
+/* The options of a key override the type of its column. */
+static const struct mr_type *type_of_key(const struct sorting *s, const struct sort_key *key, uint32_t flags)
+{
+    const struct context *x = s->context;
+    uint32_t field = key->from.field;
+    if (!x->rows->types->n || !(mr__sorts_plainly(flags) || mr__sorts_by_value(flags))) return NULL;
+    if (key->from.character > 1 || key->to.character) return NULL;
+    return mr__type_of(x->rows->types, field <= x->selection->count ? x->selection->columns[field - 1] : field);
+}
+
+/* Further fields of the key decide between equal cells. */
+static void append_typed(struct sorting *s, const struct mr_type *type, const struct sort_key *key, uint32_t flags,
+                         struct slice line)
+{
+    struct context *x = s->context;
+    struct collator *c = &s->collator;
+    uint32_t field = key->from.field;
+    if (x->fields) line = buf_slice(x->fields);
+    struct mr_typed cell = {.is_reversed = flags & SORT_REVERSE};
+    cell.text = mr__collator_select(c, &(struct sort_key){.from.field = field, .to.field = field}, line);
+    cell.rest = field <= x->selection->count
+                    ? mr__selection_after(x->selection, field - 1)
+                    : slice_after(line, min_u64(mr__fields_length(c->dialect, line, field) + 1, line.n));
+    if (!mr__rows_typed_key(x->rows, type, mr__rows_column(x->rows, field), &cell, &c->out)) mr__context_refuse_row(x);
+    if (!mr__key_is_field(key)) mr__collator_append(c, flags & SORT_REVERSE, mr__collator_select(c, key, line));
+}
+
 static void append_key(struct sorting *s, const struct sort_key *key, uint32_t flags, struct slice line)
 {
     struct context *x = s->context;
     struct collator *c = &s->collator;
+    const struct mr_type *type = type_of_key(s, key, flags);
+    if (type) {
+        append_typed(s, type, key, flags, line);
+        return;
+    }
     struct slice cell = select_key(s, key, line);
     uint32_t field = key->from.field;
     bool is_selected = x->selection && field <= x->selection->count;

@@ -63,7 +63,9 @@ static int run_stage(struct chain *c, uint32_t i)
     char *begun = mr__chain_live_job(out);
     struct buf rerun = {0};
     struct mr_options o = *c->how;
-    struct in_chain chain = {begun ? NULL : &s->job, &c->place, i + 1, c->file.n, &c->asked, c->launch};
+    struct in_chain chain = {begun ? NULL : &s->job, &c->place, i + 1, c->file.n, &c->asked, c->launch, false};
+
+    for (uint32_t later = i + 1; later < c->file.n; later++) chain.is_summed |= mr__handoff_may_add(&c->file.v[later].job);
 
     buf_printf(&rerun, "%s", s->rerun ? s->rerun : "");
     if (in) {
@@ -198,7 +200,14 @@ static int make_stage(struct mr_options o, struct mr_settings x, struct job *ear
         return -EINVAL;
     }
     buf_printf(&rerun, "%s", o.rerun ? o.rerun : "");
-    if (earlier) mr__handoff_options(earlier, &o, &x, &rerun);
+    struct mr_query_settings query = x.query ? *x.query : (struct mr_query_settings){0};
+    struct buf types = {0};
+    if (earlier) {
+        mr__handoff_options(earlier, &o, &x, &rerun);
+        mr__handoff_types(earlier, &o, &x, &types, &rerun);
+        query.types = (struct mr_types_text){(char *)types.p, types.n};
+        x.query = &query;
+    }
     s->split_bytes = o.split_bytes;
     s->attempts = o.attempts;
     s->rerun = o.rerun ? mr__str(buf_slice(&rerun)) : NULL;
@@ -206,6 +215,7 @@ static int make_stage(struct mr_options o, struct mr_settings x, struct job *ear
     s->inputs = xcalloc(o.inputs_n + 1, sizeof *s->inputs);
     for (size_t i = 0; !earlier && i < o.inputs_n; i++) s->inputs[s->inputs_n++] = file_absolute(o.inputs[i]);
     int rc = mr__job_make(&o, &x, &s->job, why);
+    buf_free(&types);
     return rc == 0 && earlier ? mr__handoff_connect(earlier, &s->job, asked_for_raw, why) : rc;
 }
 

@@ -9,6 +9,15 @@
 
 size_t mr__bom_length(struct slice text) { return mr__starts_with(text, slice_str("\xef\xbb\xbf")) ? 3 : 0; }
 
+void mr__utf8_vote(struct utf8_votes *votes, struct slice lines)
+{
+    while ((lines = slice_after(lines, text_ascii_prefix(lines))).n) {
+        struct slice rest = slice_of(lines.p, mr__find(lines, '\n'));
+        if (mr__find(rest, 0) == rest.n) ++*(text_valid_prefix(rest) == rest.n ? &votes->valid : &votes->invalid);
+        lines = slice_after(lines, rest.n);
+    }
+}
+
 const char *mr__fallback_encoding(const char *encoding)
 {
     bool is_list = encoding && (strncasecmp(encoding, "utf-8,", strlen("utf-8,")) == 0 ||

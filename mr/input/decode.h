@@ -16,6 +16,14 @@ struct decoder {
 /* Returns the length of the UTF-8 byte order mark at the start of `text`, or 0. */
 size_t mr__bom_length(struct slice text);
 
+/* The lines that have bytes beyond ASCII and no NUL. */
+struct utf8_votes {
+    uint64_t valid, invalid;
+};
+
+void mr__utf8_vote(struct utf8_votes *votes, struct slice lines);
+static inline bool mr__is_mostly_utf8(struct utf8_votes votes) { return votes.valid && votes.valid >= votes.invalid; }
+
 /* Returns NAME if `encoding` is utf-8,NAME, which applies only to the files that are not UTF-8. Otherwise it returns
  * `encoding`, which may be NULL. */
 const char *mr__fallback_encoding(const char *encoding);

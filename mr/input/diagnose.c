@@ -12,10 +12,7 @@
 int mr__diagnose_text(const char *path, struct slice records, struct buf *why)
 {
     if (mr__find(records, 0) == records.n) return 0;
-    buf_printf(why,
-               "%s contains NUL bytes; use --encoding NAME if it is UTF-16 text (such as UTF-16LE), or --raw-input "
-               "if it is binary",
-               path);
+    buf_printf(why, "%s contains NUL bytes; " MR_NUL_ADVICE, path);
     return -EINVAL;
 }
 

@@ -10,7 +10,10 @@
     "use --encoding NAME (such as latin1 or cp1252, and utf-8,cp1252 if other files are UTF-8), or --raw-input to "    \
     "take its bytes as they are"
 
-/* Checks that text has no NUL. */
+#define MR_DAMAGE_ADVICE "other lines are, so use --skip-bad for a damaged one"
+#define MR_NUL_ADVICE    "use --encoding NAME if it is UTF-16 text (such as UTF-16LE), or --raw-input if it is binary"
+
+/* Checks that text which does not consist of rows has no NUL. */
 int mr__diagnose_text(const char *path, struct slice records, struct buf *why);
 
 /* Checks that --encoding does not convert a file that is UTF-8 already. Returns 1 once that is certain. */

@@ -6,6 +6,7 @@
 
 #define HEAD_BYTES     ((size_t)64 * KIB) /* A small file takes a single read. */
 #define STEP_BYTES     ((size_t)MIB)
+#define DECISIVE_LINES 10000U /* With this lead of invalid lines, the rest of a file is not examined. */
 #define DEFAULT_WINDOW ((uint64_t)128 * MIB)
 
 int mr__input_error(struct buf *why, int err, const char *path)
@@ -235,23 +236,26 @@ int mr__source_last_line_end(const struct source *s, uint64_t *end, struct buf *
 
 int mr__source_is_utf8(const struct source *s, struct buf *why)
 {
-    const size_t longest_character = 4;
     struct format plain = *s->format;
     struct source again = {.format = &plain, .path = s->path, .fd = s->fd, .size = s->size};
+    struct utf8_votes votes = {0};
     struct buf text = {0};
     plain.text.encoding = NULL;
+    plain.input = MR_IN_LINES;
     int rc = mr__source_open(&again, why);
-    bool is_valid = !again.decoder.encoding, is_ascii = true;
-    while (rc == 0 && is_valid && !again.eof && (rc = mr__source_read(&again, STEP_BYTES, &text, why)) == 0) {
-        size_t valid = text_valid_prefix(buf_slice(&text));
-        is_ascii = is_ascii && text_ascii_prefix(buf_slice(&text)) == text.n;
-        is_valid = text.n - valid < (again.eof ? 1 : longest_character) && mr__find(buf_slice(&text), 0) == text.n;
-        text.n -= valid;
-        if (text.n) memmove(text.p, text.p + valid, text.n);
+    while (rc == 0 && !again.decoder.encoding && !again.eof && votes.invalid < votes.valid + DECISIVE_LINES &&
+           (rc = mr__source_read(&again, STEP_BYTES, &text, why)) == 0) {
+        const uint8_t *lf = again.eof ? NULL : memrchr(text.p, '\n', text.n);
+        size_t whole = lf ? (size_t)(lf - text.p) + 1 : text.n;
+        for (size_t back = 1; !lf && !again.eof && back <= min_u64(text.n, 3); back++)
+            if (text.p[text.n - back] >= 0xc0) whole = text.n - back; /* A very long line is divided at a character. */
+        mr__utf8_vote(&votes, slice_of(text.p, whole));
+        text.n -= whole;
+        if (text.n) memmove(text.p, text.p + whole, text.n);
     }
     mr__source_close(&again);
     buf_free(&text);
-    return rc < 0 ? rc : is_valid && !is_ascii;
+    return rc < 0 ? rc : mr__is_mostly_utf8(votes);
 }
 
 unsigned long long mr__source_quote(const struct source *s, uint64_t offset, struct buf *out)

@@ -66,8 +66,8 @@ unsigned long long mr__source_line(const struct source *s, uint64_t offset);
 /* The same, and appends the start of the text from there to the end of the line. */
 unsigned long long mr__source_quote(const struct source *s, uint64_t offset, struct buf *out);
 
-/* Reads the file again, up to its first invalid byte. Returns 1 if it is UTF-8 and not just ASCII, 0 if it is not, or a
- * negative error and `why`. */
+/* Reads the file again. Returns 1 if at least half of its lines beyond ASCII are UTF-8, 0 if fewer are or it has none,
+ * or a negative error and `why`. */
 int mr__source_is_utf8(const struct source *s, struct buf *why);
 
 /* Returns the compression that the name of a file implies, whatever its contents. */

@@ -19,9 +19,9 @@ enum { HEAD_DATE = 1, HEAD_CLOCK, HEAD_ZERO = 0x80, HEAD_TEXT = 0xf0, HEAD_EMPTY
  */
 enum { STEP_TINY = 1, STEP_BELOW_ONE = 40, STEP_HUGE = 100, STEP_INFINITE };
 
-#define FORM_NUMBER      3U /* Other forms of MR_TRAIT_KIND are the first two heads and the code points of signs. */
-#define UNIT_LETTERS_MAX 3U /* as in MiB */
-#define TIME_BYTES       5U /* hold twice the minutes of 10,400 years, or the nanoseconds of a minute */
+#define FORM_NUMBER 3U /* Other forms of MR_TRAIT_KIND are the first two heads and the code points of signs. */
+#define FORM_TEXT   4U
+#define TIME_BYTES  5U /* hold twice the minutes of 10,400 years, or the nanoseconds of a minute */
 
 INLINE uint8_t digit_at(const struct decimal *d, size_t at)
 {
@@ -66,6 +66,24 @@ INLINE void put_time(struct buf *out, uint8_t head, const struct mr_time *time, 
     store_be64(to + 1, ((2 * minutes + (ns != 0)) ^ flip) << shift);
     store_be64(to + 1 + TIME_BYTES, (ns ^ flip) << shift);
     out->n += 1 + (ns ? 2 * TIME_BYTES : TIME_BYTES);
+}
+
+void mr__collate_number(struct buf *out, const struct decimal *number, bool is_reversed)
+{
+    put_number(out, number, is_reversed);
+}
+
+void mr__collate_time(struct buf *out, const struct mr_time *time, bool is_reversed)
+{
+    put_time(out, HEAD_DATE, time, is_reversed);
+}
+
+void mr__collate_text(struct buf *out, struct slice text, bool is_reversed)
+{
+    struct collator c = {.out = *out};
+    put_u8(&c.out, text.n ? HEAD_TEXT : HEAD_EMPTY);
+    if (text.n) mr__collator_append(&c, is_reversed ? SORT_REVERSE : 0, text);
+    *out = c.out;
 }
 
 /* It is mr__decimal_parse() for digits with a minus and a point at most. */
@@ -132,25 +150,9 @@ static uint32_t put_written_time(struct collator *c, uint32_t use, uint32_t flag
         mr__collator_refuse(c, cell, mr__time_fault_text(fault),
                             fault == MR_TIME_AMBIGUOUS ? ", or sort plain numbers with the option n"
                             : flags & SORT_TIME        ? "; convert it"
-                                                : "; convert it, or compare text with the option b, as in NAME:b");
+                                                : "; give its format, as in --type NAME=time:%m/%d/%Y, or compare text "
+                                                  "with the option b, as in NAME:b");
     return 0;
-}
-
-/* A key by value would put (500), 500- and 1.5K among the words. House numbers such as 12a look like the last, so a
- * unit is refused only where --limit hides the rest of the order. */
-static void check_text(struct collator *c, struct slice cell)
-{
-    uint8_t last = cell.p[cell.n - 1];
-    bool has_brackets = cell.p[0] == '(' && last == ')', is_negative = has_brackets || last == '-';
-    struct slice number = is_negative ? slice_sub(cell, has_brackets, cell.n - 1 - has_brackets) : cell;
-    while (!is_negative && c->has_limit && number.n && isalpha(number.p[number.n - 1])) number.n--;
-    if (number.n == cell.n || cell.n - number.n > UNIT_LETTERS_MAX) return;
-    mr__number_take_sign(&number, &c->scratch);
-    if (mr__is_number(number))
-        mr__collator_refuse(c, cell,
-                            is_negative ? "is not a number such as 12 or -0.5"
-                                        : "is not a number, so --limit would rank it as text",
-                            "; convert it, or compare text with the option b, as in NAME:b");
 }
 
 static uint32_t put_other(struct collator *c, uint32_t use, uint32_t flags, struct slice cell)
@@ -161,9 +163,7 @@ static uint32_t put_other(struct collator *c, uint32_t use, uint32_t flags, stru
     if (form) return form;
     if (!(flags & SORT_NUMBERS)) {
         if (is_word && !(flags & SORT_TIME) && !mr__looks_like_date(cell)) return 0;
-        form = put_written_time(c, use, flags, cell);
-        if (!form) check_text(c, cell);
-        return form;
+        return put_written_time(c, use, flags, cell);
     }
     if (flags & SORT_GENERAL && put_infinity(&c->out, cell, flags & SORT_REVERSE)) return FORM_NUMBER;
     if (has_digit(cell))
@@ -190,6 +190,7 @@ void mr__collator_append_cell(struct collator *c, size_t index, uint32_t flags, 
     if (form) {
         mr__forms_note(&c->forms, use, MR_TRAIT_KIND, form, cell);
     } else {
+        if (mr__sorts_by_value(flags) && !c->problem.n) mr__forms_note(&c->forms, use, MR_TRAIT_KIND, FORM_TEXT, cell);
         put_u8(&c->out, HEAD_TEXT);
         mr__collator_append(c, flags & SORT_REVERSE,
                             text_ascii_prefix(cell) == cell.n ? cell : mr__composed(cell, &c->filtered));

@@ -40,6 +40,9 @@
  * and 8 --by or a summary has sort keys. With 8, bytes32 their texts, each with a NUL, and u8 n, n x sort key follow.
  * --by without --compute marks a job of mr/tables/grouping.h.
  *
+ * Tag 24 has u8 --comment, --fill-rows; and bytes32 each --type with a NUL. Tag 25 is a u8 1 if a later job of the
+ * chain may add up the rows (absent in stored jobs).
+ *
  * Tag 30 is the u64 split size of a plan whose cuts in CSV files are guesses. */
 #include "mr/job/extras.h"
 
@@ -123,6 +126,11 @@ static void apply_input(struct job *j, const struct mr_settings *s)
     f->table.layout.finds_header = f->text.header;
     if (s->query && s->query->decimal_mark)
         f->table.layout.numbers = s->query->decimal_mark == ',' ? NUMBERS_COMMA : NUMBERS_POINT;
+    if (s->query && (s->query->comment || s->query->fills_rows || s->query->types.n)) {
+        f->table.rules = xmalloc(sizeof *f->table.rules);
+        *f->table.rules = (struct row_rules){.comment = (uint8_t)s->query->comment, .fills_rows = s->query->fills_rows};
+        put_bytes(&f->table.rules->types, slice_of(s->query->types.p, s->query->types.n));
+    }
     f->table.columns = s->columns ? str_printf("%s", s->columns) : NULL;
     f->table.copies_header = s->output_header && !*s->output_header;
     if (s->output_header) put_bytes(&f->table.output_header, slice_str(s->output_header));
@@ -206,6 +214,8 @@ enum tag {
     TAG_CSV_OUTPUT = 21,
     TAG_QUERY = 22,
     TAG_HIDES_ROWS = 23,
+    TAG_RULES = 24,
+    TAG_SUMMED = 25,
     TAG_GUESSED_STEP = 30,
 };
 
@@ -234,6 +244,17 @@ static void code_table(struct codec c, struct format *f)
     code_buf32(c, t->header);
     code_buf32(c, t->output_header);
     for (uint32_t i = 0; i < f->order.keys_n; i++) mr__code_text(c, &t->key_texts[i]);
+}
+
+static void code_rules(struct codec c, struct table_format *table)
+{
+    if (c.reads) table->rules = xcalloc(1, sizeof *table->rules);
+    struct row_rules *t = table->rules;
+    if (!t) return;
+    code_u8(c, t->comment);
+    code_at_most(c, t->fills_rows, 1);
+    code_buf32(c, t->types);
+    codec_expect(c, !t->types.n || !t->types.p[t->types.n - 1]);
 }
 
 static void code_chain(struct codec c, struct chain_format *chain)
@@ -356,6 +377,12 @@ static void code_field(struct codec c, unsigned tag, struct job *j)
         break;
     case TAG_HIDES_ROWS:
         code_switch(c, &f->chain.hides_rows);
+        break;
+    case TAG_RULES:
+        code_rules(c, &f->table);
+        break;
+    case TAG_SUMMED:
+        code_switch(c, &f->chain.is_summed);
         break;
     case TAG_GUESSED_STEP:
         if (c.reads || j->planning.guessed_step) code_u64(c, j->planning.guessed_step);

@@ -73,6 +73,8 @@ void mr__format_free(struct format *f)
     free(f->text.encoding);
     for (size_t i = 0; i < MR_SORT_KEYS_MAX; i++) free(f->table.key_texts[i]);
     free(f->table.columns);
+    if (f->table.rules) buf_free(&f->table.rules->types);
+    free(f->table.rules);
     mr__query_free(f->table.query);
     free(f->table.source);
     buf_free(&f->table.header);

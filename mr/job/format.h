@@ -69,9 +69,16 @@ struct mr_join {
     } other;
 };
 
+struct row_rules {
+    uint8_t comment;  /* --comment; 0: none */
+    bool fills_rows;  /* --fill-rows */
+    struct buf types; /* each --type with a NUL (tables/types.h) */
+};
+
 /* header.h fills in what depends on the header of the input. */
 struct table_format {
     uint8_t escape;                    /* --csv-escape */
+    struct row_rules *rules;           /* NULL: the defaults; see mr__rules() */
     char *columns;                     /* --columns; NULL: all */
     char *key_texts[MR_SORT_KEYS_MAX]; /* the sort keys that may name columns */
     bool copies_header;                /* --output-header without a text */
@@ -91,6 +98,7 @@ struct chain_format {
     bool exact_csv;                    /* the input is CSV that the previous job wrote, so it is not converted */
     bool exact_lines;                  /* the input is untouched because the previous job wrote it, but is still text */
     bool hides_rows;                   /* a join, a query or --skip-bad may keep rows of a table from the next job */
+    bool is_summed;                    /* a later job may add up the rows of this one; the coordinator sets it */
 };
 
 struct format {
@@ -130,11 +138,24 @@ struct format {
     struct chain_format chain;
 };
 
+static inline const struct row_rules *mr__rules(const struct format *f)
+{
+    static const struct row_rules defaults;
+    return f->table.rules ? f->table.rules : &defaults;
+}
+
 /* Returns true if the mapper's rows have the quotes of CSV. Those of JSON Lines come from tables/json_row.h. */
 static inline bool mr__has_quotes(const struct format *f) { return f->input == MR_IN_CSV || f->input == MR_IN_JSONL; }
 
 /* Returns true if the columns of the input have names. */
 static inline bool mr__has_names(const struct format *f) { return f->text.header || f->input == MR_IN_JSONL; }
+
+/* Returns true if the job's options say that its input is a table. Other lines and pairs are bytes. */
+static inline bool mr__has_cells(const struct format *f)
+{
+    return mr__has_quotes(f) || f->text.header || f->separator != '\t' || f->table.columns || f->table.query ||
+           f->table.join.kind;
+}
 
 static inline struct dialect mr__input_dialect(const struct format *f)
 {

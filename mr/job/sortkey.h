@@ -7,6 +7,8 @@
 #include "mr/tables/forms.h"
 #include "mr/tables/number.h"
 
+struct decimal;
+
 #define MR_SORT_KEYS_MAX 16U
 
 /* The values are stored in job descriptions. */
@@ -96,6 +98,11 @@ struct slice mr__collated_first(struct slice encoded);
 
 /* The same as mr__collator_append() for the sort key `index`, whose flags have SORT_CELL or SORT_TIME. */
 void mr__collator_append_cell(struct collator *c, size_t index, uint32_t flags, struct slice cell);
+
+/* The same for a cell whose type is known. The number must be plain, and the text may be empty. */
+void mr__collate_number(struct buf *out, const struct decimal *number, bool is_reversed);
+void mr__collate_time(struct buf *out, const struct mr_time *time, bool is_reversed);
+void mr__collate_text(struct buf *out, struct slice text, bool is_reversed);
 
 /* The same for any flags. */
 void mr__collator_append_key(struct collator *c, size_t index, uint32_t flags, struct slice text);

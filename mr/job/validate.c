@@ -8,6 +8,7 @@
 #include "mr/job/programs/script.h"
 #include "mr/job/plan/split.h"
 #include "mr/tables/query.h"
+#include "mr/tables/types.h"
 #include "mr/util.h"
 
 static const char *check_input(const struct format *f, const struct mr_options *o)
@@ -79,6 +80,23 @@ static const char *check_table(const struct job *j, const struct programs *p)
         return "--output-header copies the header of the input; add --header, or write --output-header=TEXT";
     if (t->copies_header && mr__app_scans_text(p->map.app))
         return "the output of this application has other columns than its input; write --output-header=TEXT";
+    return NULL;
+}
+
+static const char *check_cells(const struct job *j)
+{
+    const struct format *f = &j->format;
+    const struct table_format *t = &f->table;
+    if (mr__rules(f)->comment && !mr__reads_lines(f) && f->input != MR_IN_CSV)
+        return "--comment applies only to lines, csv or jsonl";
+    if (mr__rules(f)->comment && (mr__rules(f)->comment == f->separator || strchr("\"\r\n", mr__rules(f)->comment)))
+        return "--comment cannot be the field separator, a quote or a line end";
+    if (mr__rules(f)->fills_rows && (!f->text.header || !mr__program_is_built_in(j->map)))
+        return "--fill-rows applies only to a built-in mapper with --header";
+    bool compares = f->order.keys_n ? f->order.by_mapper : mr__program_is_built_in(j->map) && mr__has_cells(f);
+    if (mr__rules(f)->types.n && (!compares || t->join.kind || t->summary > MR_SUMMARY_COUNT))
+        return "--type applies only to a summary, a filter, sorted groups and --app sort; with a join, it belongs "
+               "after --then";
     return NULL;
 }
 
@@ -176,12 +194,13 @@ int mr__job_validate(const struct job *j, const struct mr_options *o, const stru
     if (!problem) problem = check_records(f);
     if (!problem) problem = check_planning(j, o);
     if (!problem) problem = check_table(j, p);
+    if (!problem) problem = check_cells(j);
     if (!problem) problem = f->order.map_only ? check_map_only(j, o) : check_order(f, p);
     if (!problem) problem = check_internal_keys(j);
     if (!problem) problem = check_summary(j);
     if (!problem) problem = check_fields(f, o, p);
     if (!problem && f->backup_attempts && o->attempts == 1) problem = "--backup-attempts needs --attempts 2 or more";
-    if (!problem) return 0;
+    if (!problem) return mr__types_check(f, why);
     buf_printf(why, "%s", problem);
     return -EINVAL;
 }

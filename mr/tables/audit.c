@@ -301,8 +301,8 @@ static bool explain_forms(const struct mr_audit *audit, struct buf *why)
         const struct mr_account *a = i < maps ? audit->of_maps[i].account : audit->of_reduces[i - maps].account;
         if (a) put_bytes(&all, buf_slice(&a->evidence));
     }
-    bool found =
-        mr__forms_explain((const struct mr_evidence *)all.p, all.n / sizeof(struct mr_evidence), &place, &problem);
+    bool found = mr__forms_explain(&audit->job->format, (const struct mr_evidence *)all.p,
+                                   all.n / sizeof(struct mr_evidence), &place, &problem);
     if (place) put_place(audit, *place, false, why);
     if (found) buf_printf(why, "%s%s", place ? ": " : "", (const char *)problem.p);
     buf_free(&all);

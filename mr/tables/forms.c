@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "mr/tables/account.h"
+#include "mr/tables/key_text.h"
 #include "mr/tables/query.h"
 #include "mr/util.h"
 
@@ -39,12 +40,43 @@ enum mr_time_fault mr__forms_note_time(struct mr_forms *f, uint32_t use, enum mr
     return MR_TIME_VALID;
 }
 
-static void explain(const struct mr_evidence *first, const struct mr_evidence *other, struct buf *why)
+/* Appends the column of a sort key as --type takes it. A summary counts the fields of its result instead of its keys.
+ */
+static void put_type_advice(const struct format *f, size_t index, struct buf *why)
+{
+    const struct mr_query *q = f->table.query;
+    size_t field = mr__summarizes(f) ? index : index < f->order.keys_n ? f->order.keys[index].from.field : 0;
+    if (mr__summarizes(f) && field > q->keys_n)
+        field = field - q->keys_n <= q->figures_n ? q->keys_n + q->figures[field - q->keys_n - 1].value + 1 : 0;
+    if (!field || f->table.join.kind || !(mr__summarizes(f) || f->order.by_mapper)) {
+        buf_printf(why, "; correct the column, or add the option t for times or b for the order of text, as in NAME:t");
+        return;
+    }
+    struct buf item = {0}, space = {0};
+    struct slice header = buf_slice(f->input == MR_IN_JSONL ? &q->paths : &f->table.header);
+    struct slice name = f->table.columns
+                            ? mr__fields_at(MR_COMMAS, slice_str(f->table.columns), (uint32_t)field, &space)
+                            : mr__fields_at(mr__input_dialect(f), header, (uint32_t)field, &space);
+    name = text_trim(mr__drop_padded_quotes(mr__input_dialect(f), name));
+    if (mr__find(name, ',') < name.n || mr__find(name, '=') < name.n)
+        mr__put_quoted(MR_COMMAS, "", name, &item);
+    else if (name.n)
+        put_bytes(&item, name);
+    else
+        buf_printf(&item, "%zu", field);
+    buf_printf(&item, "=text");
+    buf_printf(why, "; give --type %s for the order of text, or the type that all its cells should have",
+               text_word((const char *)item.p).text);
+    buf_free(&item);
+    buf_free(&space);
+}
+
+static void explain(const struct format *f, const struct mr_evidence *first, const struct mr_evidence *other,
+                    struct buf *why)
 {
     static const char *const options[MR_USES] = {"--sort-key", "--by", "--where", "--compute"};
     static const char *const problems[MR_TRAITS] = {
-        [MR_TRAIT_KIND] = "which differ in their kind or sign and have no common order; correct the column, or add the "
-                          "option t for times or b for the order of text, as in NAME:t",
+        [MR_TRAIT_KIND] = "which differ in their kind or sign and have no common order",
         [MR_TRAIT_WIDTH] = "which a position compares as text, so --limit would keep the wrong rows; add the option n "
                            "for the order of numbers or b for that of text, as in 2,2nr",
         [MR_TRAIT_UNIT] = "which count different units of time since 1970, or one of them is no time; write them as "
@@ -60,10 +92,12 @@ static void explain(const struct mr_evidence *first, const struct mr_evidence *o
     buf_printf(why, "the column of %s has ", options[slot / MR_TRAITS % MR_USES]);
     if (first != other) buf_printf(why, "both '%s' and ", text_show(slice_str(first->example.cell)).text);
     buf_printf(why, "'%s', %s", text_show(slice_str(other->example.cell)).text, problems[slot % MR_TRAITS]);
+    if (slot % MR_TRAITS == MR_TRAIT_KIND) put_type_advice(f, slot / MR_TRAITS / MR_USES, why);
 }
 
 /* From 2033 to 2036, one count of seconds in a hundred looks like a date and an hour. */
-bool mr__forms_explain(const struct mr_evidence *all, size_t count, const struct mr_place **place, struct buf *why)
+bool mr__forms_explain(const struct format *f, const struct mr_evidence *all, size_t count,
+                       const struct mr_place **place, struct buf *why)
 {
     const struct mr_evidence **first = xcalloc(SLOTS, sizeof(const struct mr_evidence *)), *found = NULL;
     for (const struct mr_evidence *e = all; !found && e < all + count; e++) {
@@ -75,7 +109,7 @@ bool mr__forms_explain(const struct mr_evidence *all, size_t count, const struct
     }
     for (size_t slot = 0; !found && slot < SLOTS; slot++)
         if (slot % MR_TRAITS >= MR_TRAIT_HOUR && first[slot] && first[slot]->sign == DOUBTFUL) found = first[slot];
-    if (found) explain(first[found->role - FIRST_ROLE], found, why);
+    if (found) explain(f, first[found->role - FIRST_ROLE], found, why);
     *place = found && found->column == HAS_PLACE ? &found->example.place : NULL;
     free((void *)first);
     return found != NULL;

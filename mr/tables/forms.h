@@ -7,6 +7,7 @@
 
 #include "mr/tables/date.h"
 
+struct format;
 struct mr_account;
 struct mr_evidence;
 struct mr_place;
@@ -15,7 +16,7 @@ struct mr_place;
 enum mr_use { MR_USE_SORT_KEY, MR_USE_PERIOD, MR_USE_CONDITION, MR_USE_FIGURE, MR_USES };
 
 enum mr_trait {
-    MR_TRAIT_KIND,  /* a date, a time of day, a number, or a number with a certain sign */
+    MR_TRAIT_KIND,  /* text, a date, a time of day, a number, or a number with a certain sign */
     MR_TRAIT_WIDTH, /* of a number that is compared as text */
     MR_TRAIT_UNIT,  /* of a count since 1970 */
     MR_TRAIT_ZONE,  /* whether the number after a time is read as its zone */
@@ -54,6 +55,7 @@ enum mr_time_fault mr__forms_note_time(struct mr_forms *f, uint32_t use, enum mr
 
 /* Compares the forms in the evidence of a job. Returns true and appends the problem if some column has no certain
  * reading. `place` then becomes that of a row which shows it, or NULL. */
-bool mr__forms_explain(const struct mr_evidence *all, size_t count, const struct mr_place **place, struct buf *why);
+bool mr__forms_explain(const struct format *f, const struct mr_evidence *all, size_t count,
+                       const struct mr_place **place, struct buf *why);
 
 #endif

@@ -183,6 +183,14 @@ static int check_conditions(const struct format *f, struct buf *why)
     return rc;
 }
 
+static int check_types(const struct format *f, struct buf *why)
+{
+    struct mr_types unused;
+    int rc = mr__types_open(&unused, f, first_header(f), f->table.source, why);
+    mr__types_free(&unused);
+    return rc;
+}
+
 /* Replaces the header with its selected names. */
 static int select_names(const struct format *f, struct selection *selection, struct slice *header, struct buf *why)
 {
@@ -213,6 +221,7 @@ int mr__header_plan(struct job *j, struct plan *plan, struct buf *why)
     struct slice header = first_header(f);
     if (rc == 0 && is_empty) rc = mr__header_refuse_absence(f, plan, why);
     if (rc == 0 && mr__filters(f) && !is_empty) rc = check_conditions(f, why);
+    if (rc == 0 && !is_empty) rc = check_types(f, why);
     if (rc == 0 && mr__sorts_groups(f) && has_names && f->input != MR_IN_JSONL)
         rc = mr__grouping_resolve(f, header, why);
     if (rc == 0 && f->table.columns && (has_names || ((mr__summarizes(f) || mr__sorts_groups(f)) && !is_empty)))
@@ -250,7 +259,8 @@ int mr__header_check(const struct program *map, const struct program_context *c,
     if (f->input == MR_IN_JSONL) header = first_header(f);
     int rc = t->columns ? mr__selection_of_job(f, selection, dialect, header, c->path, why) : 0;
     bool counts_as_awk = mr__divides_at_blanks(f) && !mr__layout_uses_names(f);
-    if (f->text.header && !counts_as_awk && (t->columns || f->order.keys_n || mr__filters(f)))
+    if (f->text.header && !counts_as_awk &&
+        (t->columns || f->order.keys_n || mr__filters(f) || mr__summarizes(f) || mr__rules(f)->fills_rows))
         selection->width = mr__fields_count(dialect, header);
     selection->unquote = mr__app_scans_text(map->app);
     header.n = min_u64(header.n, HEADER_BYTES_MAX);

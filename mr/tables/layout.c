@@ -109,12 +109,17 @@ static bool is_rival(const struct reading *best, const struct reading *r)
            r->names.exact >= best->names.exact;
 }
 
+static bool starts_comment(const struct search *s, size_t at)
+{
+    return mr__rules(s->format)->comment && at < s->text.n && s->text.p[at] == mr__rules(s->format)->comment;
+}
+
 static void consider(struct search *s, struct walk *w, uint32_t line)
 {
     struct reading r = {.layout = {.separator = w->dialect.separator, .line = line, .start = w->at},
                         .widest_above = w->widest,
                         .cells_above = w->widest_cells};
-    bool comment = s->text.p[w->at] == '#' && !s->reads_comments;
+    bool comment = starts_comment(s, w->at) || (s->text.p[w->at] == '#' && !s->reads_comments);
     if (!next_record(s, w, !comment, &r.text) || comment) return;
     r.layout.end = w->at;
     r.names = count_names(s->format, w->dialect, r.text);
@@ -197,7 +202,9 @@ static void search_below_title(struct search *s, uint8_t separator)
     bool is_comment = s->text.p[0] == '#';
     struct slice text;
     for (uint32_t line = 2; line <= RIVAL_LINES + 1 && w.at < s->text.n && !s->rival->layout.line; line++) {
+        bool is_skipped = starts_comment(s, w.at);
         if (!next_record(s, &w, true, &text)) return;
+        if (is_skipped) continue;
         if (is_comment ? slice_eq(text, s->best->text) : count_cells(w.dialect, text) <= s->best->cells) continue;
         struct name_count names = count_names(s->format, w.dialect, text);
         if (names.exact == names.wanted) *s->rival = (struct reading){.layout.line = line, .text = text};
@@ -232,7 +239,8 @@ static void find_without_names(const struct search *s, struct layout *out)
     for (uint32_t line = declared ? 2 : 1; w.at < s->text.n || line == 2; line++) {
         out->line = line > 1 ? line : 0;
         out->start = out->end = w.at;
-        if (!next_record(s, &w, false, &record) || count_cells(w.dialect, record)) break;
+        bool is_comment = starts_comment(s, w.at);
+        if (!next_record(s, &w, false, &record) || (!is_comment && count_cells(w.dialect, record))) break;
     }
 }
 
@@ -252,7 +260,7 @@ int mr__layout_find(const struct format *f, const char *path, struct slice text,
         return 1;
     }
     *out = (struct layout){.separator = first.dialect.separator, .line = 1, .end = first.at};
-    if (names.exact == names.wanted) {
+    if (names.exact == names.wanted && !starts_comment(&s, 0)) {
         *s.best = (struct reading){.layout = *out, .text = record};
         return accept_first_line(&s, path, why);
     }

@@ -119,7 +119,7 @@ struct mr_pass *mr__pass_new(enum mr_aim aim, struct mr_rows *rows, const struct
 {
     const struct format *f = rows->task->format;
     const struct mr_query *q = f->table.query;
-    if (!(mr__reads_lines(f) || f->input == MR_IN_CSV) || !mr__can_scan(rows->dialect)) return NULL;
+    if (!(mr__reads_lines(f) || f->input == MR_IN_CSV) || !mr__can_scan(rows->dialect) || rows->types->n) return NULL;
     if (aim == MR_AIM_TOTALS && !suits_totals(rows, selection, mr__collect_folder(out))) return NULL;
     if (aim == MR_AIM_SORT && !suits_sort(rows, selection)) aim = MR_AIM_OTHER;
     if (aim == MR_AIM_OTHER && (!q || f->input == MR_IN_JSONL || mr__divides_at_blanks(f))) return NULL;

@@ -6,7 +6,9 @@
 
 #include "mr/shuffle/collect.h"
 #include "mr/tables/account.h"
+#include "mr/tables/columns.h"
 #include "mr/tables/query.h"
+#include "mr/tables/types.h"
 #include "mr/util.h"
 
 struct mr_ranking {
@@ -15,8 +17,33 @@ struct mr_ranking {
     struct merge_options space;
     struct collator collator;
     struct collect *rows;
-    struct format *plain; /* for the collector, which needs only the limit */
+    struct mr_types types;
+    struct selection columns; /* of the input, if it has types */
+    struct format *plain;     /* for the collector, which needs only the limit */
 };
+
+/* Keys other than periods keep the type of their column, and so do min and max. */
+static const struct mr_type *type_of_field(const struct mr_ranking *r, uint32_t field)
+{
+    const struct mr_query *q = r->format->table.query;
+    size_t index = field - 1;
+    if (!r->columns.count || index >= q->keys_n + q->figures_n) return NULL;
+    if (index >= q->keys_n) {
+        const struct mr_figure *figure = &q->figures[index - q->keys_n];
+        if (figure->function != MR_MIN && figure->function != MR_MAX) return NULL;
+        index = q->keys_n + figure->value;
+    }
+    if (r->columns.periods && r->columns.periods[index].period) return NULL;
+    return mr__type_of(&r->types, r->columns.columns[index]);
+}
+
+static void append_typed(struct collator *c, const struct mr_type *type, struct mr_typed cell)
+{
+    bool is_read =
+        type->kind != MR_KIND_NUMBER || mr__number_read(c->numbers, &cell.text, &c->filtered, &(unsigned){0});
+    if (!(is_read && mr__type_key(type, &cell, &c->out)) && !c->problem.n)
+        mr__type_complain(type, cell.text, &c->problem);
+}
 
 /* Figures have a decimal point, while keys are copied from the input. Without options, each column sorts by value. */
 static void append_rank(struct mr_ranking *r, struct sort_key key, struct slice row)
@@ -28,8 +55,12 @@ static void append_rank(struct mr_ranking *r, struct sort_key key, struct slice 
     for (; key.from.field <= last; key.from.field++) {
         if (by_value) key.to.field = key.from.field;
         c->numbers = key.from.field > q->keys_n ? NUMBERS_UNCHANGED : mr__cell_numbers(r->format);
-        mr__collator_append_key(c, key.from.field, key.flags | (by_value ? SORT_CELL : 0U),
-                                mr__collator_select(c, &key, row));
+        const struct mr_type *type = by_value ? type_of_field(r, key.from.field) : NULL;
+        struct slice cell = mr__collator_select(c, &key, row);
+        if (type)
+            append_typed(c, type, (struct mr_typed){.text = cell, .is_reversed = key.flags & SORT_REVERSE});
+        else
+            mr__collator_append_key(c, key.from.field, key.flags | (by_value ? SORT_CELL : 0U), cell);
     }
 }
 
@@ -48,6 +79,18 @@ static void take_row(struct sink *sink, struct slice row)
     sink->err = mr__collect_error(r->rows, &(struct slice){0});
 }
 
+/* The planner has checked the names. An input without a header has no rows to rank. */
+static void open_types(struct mr_ranking *r)
+{
+    const struct format *f = r->format;
+    struct slice header = buf_slice(f->input == MR_IN_JSONL ? &f->table.query->paths : &f->table.header);
+    struct buf unused = {0};
+    if (mr__rules(f)->types.n && f->table.columns && mr__types_open(&r->types, f, header, "", &unused) == 0 &&
+        mr__selection_of_job(f, &r->columns, mr__input_dialect(f), header, "", &unused) < 0)
+        r->columns.count = 0;
+    buf_free(&unused);
+}
+
 struct mr_ranking *mr__ranking_new(const struct program_context *c, const struct merge_options *space)
 {
     struct mr_ranking *r = xmalloc(sizeof *r);
@@ -55,6 +98,7 @@ struct mr_ranking *mr__ranking_new(const struct program_context *c, const struct
     r->collator.dialect = (struct dialect){.separator = '\t', .csv = c->format->table.join.quotes};
     r->collator.forms.account = mr__account_of(c->counters, c->format);
     buf_reserve(&r->collator.out, 1);
+    open_types(r);
     r->plain = memcpy(xmalloc(sizeof *r->plain), &mr__format_default, sizeof *r->plain);
     r->plain->table.query = xcalloc(1, sizeof *r->plain->table.query);
     r->plain->table.query->limit = c->format->table.query->limit;
@@ -100,6 +144,8 @@ int mr__ranking_finish(struct mr_ranking *r, int rc, struct sink *out, struct bu
     unlink(path);
     free(path);
     mr__collator_free(&r->collator);
+    mr__types_free(&r->types);
+    mr__selection_free(&r->columns);
     mr__format_free(r->plain);
     free(r->plain);
     free(r);

@@ -43,6 +43,16 @@ static size_t find_mark(const struct mr_records *r)
     return at;
 }
 
+static size_t find_comment(const struct mr_records *r)
+{
+    uint8_t sign = mr__rules(mr__split_format(r->in))->comment;
+    size_t at = 0;
+    if (!sign) return r->rest.n;
+    for (size_t start = 0; (at += mr__find(slice_after(r->rest, at), sign)) < r->rest.n; at++)
+        if ((at == 0 || r->rest.p[at - 1] == '\n') && (start = start_of_record(r, start, at)) == at) break;
+    return at;
+}
+
 static bool is_in_word(struct dialect d, uint8_t byte) { return byte > '"' && byte != d.separator; }
 
 /* Returns the word of the header that follows *at, or else the first. Any other spelling of the header has it too. */
@@ -76,7 +86,7 @@ static bool has_only_numbers(struct dialect d, struct slice header)
     return is_number;
 }
 
-/* A single name in another case may well be data, and so may the very row 0,1 below the header 0,1. */
+/* The very row 0,1 may be data below the header 0,1. */
 static enum likeness compare_with_header(const struct mr_records *r, struct slice record)
 {
     const struct format *f = mr__split_format(r->in);
@@ -91,20 +101,21 @@ static enum likeness compare_with_header(const struct mr_records *r, struct slic
     enum likeness likeness = OTHER_ROW;
     if (mr__headers_equal(d, header, record))
         likeness = has_only_numbers(d, header) ? SAME_NAMES : SAME_HEADER;
-    else if (mr__fields_filled(d, header) > 1 && mr__headers_share_names(d, header, record))
+    else if (mr__headers_share_names(d, header, record))
         likeness = SAME_NAMES;
     buf_free(&squeezed);
     return likeness;
 }
 
-/* Returns the offset of the next record with the names of the header, or else that of the next mark. The search takes
- * another word whenever one turns up in the data, as "station 12" does below the name station. */
+/* Returns the offset of the next record with the names of the header, or else that of the next mark or comment. One
+ * equal cell makes no header. The search takes another word whenever one turns up in the data, as "station 12" does
+ * below the name station. */
 static size_t find_header(const struct mr_records *r)
 {
     const struct format *f = mr__split_format(r->in);
     struct dialect d = mr__input_dialect(f);
-    struct slice text = slice_of(r->rest.p, (size_t)(r->mark - r->at)), header;
-    if (!mr__split_header_text(r->in, &header) || header.n == 0) return text.n;
+    struct slice text = slice_of(r->rest.p, (size_t)(min_u64(r->mark, r->comment) - r->at)), header;
+    if (!mr__split_header_text(r->in, &header) || mr__fields_filled(d, header) < 2) return text.n;
     size_t checksum = checksum_of(d, header), word = 0;
     for (size_t start = 0, at; (at = mr__find_name(text, start, next_clue(d, header, &word), d.separator)) < text.n;) {
         struct format_record record;
@@ -124,21 +135,33 @@ static int refill(struct mr_records *r, struct buf *why)
     if (rc <= 0) return rc;
     r->is_ascii = text_ascii_prefix(r->rest) == r->rest.n;
     r->has_invalid_text = !r->is_ascii && mr__split_is_text(r->in) && text_valid_prefix(r->rest) < r->rest.n;
+    struct utf8_votes votes = {0};
+    if (r->has_invalid_text) mr__utf8_vote(&votes, r->rest);
+    r->is_mostly_utf8 = mr__is_mostly_utf8(votes);
+    r->has_nul = mr__split_is_text(r->in) && mr__find(r->rest, 0) < r->rest.n;
     r->mark = r->at + find_mark(r);
+    r->comment = r->at + find_comment(r);
     return 1;
 }
 
-/* Skips the mark or the header that comes next. */
+/* Skips the mark, the comment or the header that comes next. */
 static int skip_joint(struct mr_records *r)
 {
     struct format_record header;
     if (r->at == r->mark) {
         skip(r, mr__bom_length(r->rest));
         r->mark = r->at + find_mark(r);
+        r->comment = r->at + find_comment(r);
         return 0;
     }
     mr__format_record(mr__split_format(r->in), &r->rest, &header);
-    if (compare_with_header(r, header.text) == SAME_NAMES) {
+    bool is_comment = r->at == r->comment;
+    if (is_comment && mr__find(header.text, '\n') < header.text.n) {
+        mr__split_locate(r->in, r->path, r->at, &r->failure);
+        buf_printf(&r->failure, ": the comment opens a quote that would take in the next lines");
+        return r->error = -EINVAL;
+    }
+    if (!is_comment && compare_with_header(r, header.text) == SAME_NAMES) {
         mr__split_locate(r->in, r->path, r->at, &r->failure);
         buf_printf(&r->failure,
                    ": '%s' has the names of the header, and may start another table; give the tables as separate "
@@ -148,6 +171,7 @@ static int skip_joint(struct mr_records *r)
     }
     if (r->headers++ == 0) r->first_header = r->at;
     r->at += header.raw.n;
+    if (is_comment) r->comment = r->at + find_comment(r);
     return 0;
 }
 

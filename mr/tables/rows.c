@@ -60,9 +60,31 @@ static void note_bound(struct mr_rows *r, const struct mr_condition *c, struct m
                     mr__decimal_parse(bound, &written) && mr__decimal_compare(&written, &c->number) == 0;
     if (!is_short) column->bound.scale = MR_TERM_EMPTY;
     if (c->test != MR_TEST_NUMBER || r->style != NUMBERS_FOUND) return;
-    if (mr__number_read(NUMBERS_EITHER, &bound, &r->number, &(unsigned){0})) return;
+    if (mr__number_read(NUMBERS_EITHER, &bound, &r->space->number, &(unsigned){0})) return;
     evidence->shows |= MR_SHOWS_BOTH;
     evidence->example = mr__example(r->place, bound);
+}
+
+/* A value is written like the cells, or as a time of date.h. */
+static int type_condition(struct mr_rows *r, const struct mr_condition *c, struct mr_column *column, struct buf *why)
+{
+    const struct mr_type *type = mr__type_of(r->types, column->evidence.column);
+    struct mr_typed value = {.text = c->test == MR_TEST_NUMBER && c->digits.n ? buf_slice(&c->digits) : c->value};
+    bool is_text = c->test == MR_TEST_PATTERN || (c->test == MR_TEST_TEXT && text_trim(c->value).n == 0);
+    if (is_text || (!type && !c->needs_type)) return 0;
+    if (type && type->kind != MR_KIND_NUMBER) value.text = c->value;
+    column->type = type;
+    column->bound.scale = MR_TERM_EMPTY;
+    if (type && type->kind != MR_KIND_NUMBER) column->evidence.shows = 0;
+    if (type && mr__type_key(type, &value, &column->typed_bound)) return 0;
+    if (type && type->format && mr__type_key(&(struct mr_type){.kind = MR_KIND_TIME}, &value, &column->typed_bound))
+        return 0;
+    buf_printf(why, "invalid --where '%s': ", text_show(slice_str(c->text)).text);
+    if (type)
+        mr__type_complain(type, c->value, why);
+    else
+        buf_printf(why, "expected " MR_EXPECTED_BOUND);
+    return -EINVAL;
 }
 
 static int open_conditions(struct mr_rows *r, struct mr_query *q, struct slice header, struct buf *why)
@@ -72,6 +94,8 @@ static int open_conditions(struct mr_rows *r, struct mr_query *q, struct slice h
     check(rc < 0 || tested.count == q->conditions_n);
     while (rc == 0 && r->conditions_n < tested.count) mr__rows_add_column(r, &tested, (uint32_t)++r->conditions_n);
     for (size_t i = 0; i < r->conditions_n; i++) note_bound(r, &q->conditions[i], &r->columns[i]);
+    for (size_t i = 0; rc == 0 && i < r->conditions_n; i++)
+        rc = type_condition(r, &q->conditions[i], &r->columns[i], why);
     mr__selection_free(&tested);
     for (enum mr_tally_kind kind = 0; kind <= MR_TALLY_EQUAL; kind++)
         mr__tallies_extend(r->account, kind, q->conditions_n);
@@ -90,6 +114,8 @@ int mr__rows_open(struct mr_rows *r, struct buf *why)
     const struct format *f = mr__split_format(r->in);
     struct slice header;
     r->dialect = mr__input_dialect(f);
+    r->types = xcalloc(1, sizeof *r->types);
+    r->space = xcalloc(1, sizeof *r->space);
     r->forms = xmalloc(sizeof *r->forms);
     *r->forms = (struct mr_forms){.account = mr__reads_table(r->task->format) ? r->account : NULL, .place = &r->place};
     r->style = f->table.layout.numbers || !mr__reads_table(f) ? f->table.layout.numbers : NUMBERS_FOUND;
@@ -105,29 +131,35 @@ int mr__rows_open(struct mr_rows *r, struct buf *why)
         r->account->read += rows;
         mr__account_note(r->account, MR_ROWS_HEADER, rows, r->place, (struct slice){0});
     }
-    return mr__filters(f) && (r->width || !f->text.header) ? open_conditions(r, f->table.query, header, why) : 0;
+    if (f->text.header && !r->width) return 0;
+    int rc = mr__types_open(r->types, f, header, r->task->path, why);
+    return rc == 0 && mr__filters(f) ? open_conditions(r, f->table.query, header, why) : rc;
 }
 
 int mr__rows_close(struct mr_rows *r, int rc, struct buf *why)
 {
     if (!r->records) return rc; /* They were not opened. */
-    struct buf *buffers[] = {&r->starts, &r->cell, &r->bare, &r->number, &r->emptied, &r->problem};
+    struct buf *buffers[] = {&r->starts,  &r->cell,          &r->bare,       &r->space->number,
+                             &r->emptied, &r->space->filled, &r->space->key, &r->problem};
     for (size_t i = 0; i < r->columns_n; i++) {
         const struct mr_evidence *e = &r->columns[i].evidence;
+        buf_free(&r->columns[i].typed_bound);
         if (e->shows & MR_SHOWS_NUMBER && mr__reads_table(r->task->format))
             buf_append(&r->account->evidence, e, sizeof *e);
     }
-    for (uint32_t i = 0; i < r->copied.n; i++) {
-        struct mr_evidence e = {.column = i + 1, .shows = r->copied.p[i], .example.place = r->place};
+    for (uint32_t i = 0; i < r->space->copied.n; i++) {
+        struct mr_evidence e = {.column = i + 1, .shows = r->space->copied.p[i], .example.place = r->place};
         if (e.shows) buf_append(&r->account->evidence, &e, sizeof e);
     }
     struct mr_place header = {r->place.task, r->place.file, r->records->first_header};
     r->account->read += r->records->headers;
     mr__account_note(r->account, MR_ROWS_HEADER, r->records->headers, header, (struct slice){0});
-    buf_free(&r->copied);
+    buf_free(&r->space->copied);
     buf_free(&r->forms->seen);
     free(r->forms);
     mr__missing_free(r->missing);
+    mr__types_free(r->types);
+    free(r->types);
     if (r->records->error) {
         buf_clear(why);
         put_bytes(why, buf_slice(&r->records->failure));
@@ -137,6 +169,7 @@ int mr__rows_close(struct mr_rows *r, int rc, struct buf *why)
     free(r->records);
     free(r->columns);
     for (size_t i = 0; i < sizeof buffers / sizeof *buffers; i++) buf_free(buffers[i]);
+    free(r->space);
     return rc;
 }
 
@@ -222,7 +255,7 @@ static int check_quotes(const struct mr_rows *r, uint32_t last, struct slice chu
 {
     const struct format *f = mr__split_format(r->in);
     uint8_t separator = f->separator;
-    bool multiline = (separator != '\t' || f->table.columns) && !f->table.join.kind && !(r->width && mr__uses_cells(f));
+    bool multiline = separator != '\t' && !f->table.join.kind && !(r->width && mr__uses_cells(f));
     if (!mr__reads_lines(f) || mr__has_quotes(f) || mr__divides_at_blanks(f) || mr__reads_bytes(f)) return 0;
     size_t at = mr__fields_find_cut(separator, chunk, last, multiline);
     if (at == chunk.n && separator == '\t' && mr__is_named_csv(r->task->path))
@@ -244,7 +277,7 @@ static bool may_have_totals(const struct mr_rows *r)
 {
     const struct format *f = r->task->format;
     if (f->chain.exact_csv || f->chain.exact_lines || !(r->width || f->input == MR_IN_CSV)) return false;
-    return f->sums || f->table.summary || f->table.join.kind || f->table.query || f->order.keys_n;
+    return f->sums || f->table.summary || mr__summarizes(f) || mr__sorts_groups(f) || f->chain.is_summed;
 }
 
 int mr__rows_next(struct mr_rows *r, uint32_t last, bool minds_quotes, struct slice *chunk, uint64_t *offset,
@@ -255,8 +288,8 @@ int mr__rows_next(struct mr_rows *r, uint32_t last, bool minds_quotes, struct sl
     int rc = r->records->error ? r->records->error : mr__records_next(r->records, chunk, offset, why);
     if (rc <= 0) return rc;
     if (!may_have_totals(r)) r->records->totals = MR_NO_TOTALS;
-    r->records->needs_care =
-        mr__split_may_have_broken_quote(r->in) || r->records->has_invalid_text || r->records->totals != MR_NO_TOTALS;
+    r->records->needs_care = mr__split_may_have_broken_quote(r->in) || r->records->has_invalid_text ||
+                             r->records->has_nul || r->records->totals != MR_NO_TOTALS;
     last = mr__rows_highest(r, last);
     rc = starts ? check_start(r, *chunk, why) : 0;
     if (rc == 0 && f->input == MR_IN_CSV) rc = mr__diagnose_escapes(f, r->task->path, *chunk, why);
@@ -278,7 +311,8 @@ void mr__rows_fail(struct mr_rows *r)
 /* A separator that should have been quoted, or a missing one, moves the later fields away from their names. */
 bool mr__rows_has_other_width(struct mr_rows *r, struct slice record, size_t fields, size_t width)
 {
-    if (fields == width) return false;
+    const struct format *f = r->task->format;
+    if (fields == width || (fields > width && !mr__uses_cells(f))) return false; /* A count needs no cell. */
     if (fields < width && fields >= (r->width ? mr__fields_filled(r->dialect, mr__rows_names(r)) : width)) return false;
     buf_clear(&r->problem);
     buf_printf(&r->problem, "the row has %zu field%s, but %s has %zu: '%s'; ", fields, fields == 1 ? "" : "s",
@@ -287,16 +321,32 @@ bool mr__rows_has_other_width(struct mr_rows *r, struct slice record, size_t fie
         buf_printf(&r->problem, "use --input-format csv to keep its quoted field whole");
     else if (r->dialect.separator == ' ' && mr__blanks_find_run(r->dialect, record, UINT32_MAX) < record.n)
         buf_printf(&r->problem, "--field-separator blanks divides lines as awk does");
+    else if (record.n && record.p[0] == '#')
+        buf_printf(&r->problem, "use --comment '#' to leave out such lines");
+    else if (fields < width && fields > 1 && r->width)
+        buf_printf(&r->problem, "use --fill-rows if it only lacks empty cells at its end, or else correct it");
     else
         buf_printf(&r->problem, "correct it, or use --skip-bad");
     mr__rows_tally(r, MR_TALLY_BROKEN);
     return true;
 }
 
+/* A row whose label is a key forms a group of its own, and is added to no other row. */
+static bool is_kept_apart(struct mr_rows *r, struct slice record)
+{
+    const struct format *f = r->task->format;
+    uint32_t label = 1;
+    if (f->chain.is_summed || f->table.join.kind > MR_JOIN_INNER) return false;
+    for (bool more = true; more && !text_trim(mr__fields_take(r->dialect, &record, &more, &r->cell)).n;) label++;
+    for (size_t i = 0; i < r->missing->keys_n; i++)
+        if (label == (r->missing->keys ? r->missing->keys[i] : i + 1)) return true;
+    return false;
+}
+
 /* A condition such as town=Total asks for that row. */
 bool mr__rows_holds_totals(struct mr_rows *r, struct slice record)
 {
-    if (r->place.offset != r->records->totals) return false;
+    if (r->place.offset != r->records->totals || is_kept_apart(r, record)) return false;
     for (size_t i = 0; i < r->conditions_n; i++) {
         const struct mr_condition *c = &query_of(r)->conditions[i];
         if (c->test == MR_TEST_TEXT && c->accepts == MR_EQUAL && mr__is_totals_label(c->value)) return false;
@@ -313,12 +363,19 @@ bool mr__rows_is_invalid(struct mr_rows *r, struct slice text)
 {
     if (!r->records->has_invalid_text || text_valid_prefix(text) == text.n) return false;
     buf_clear(&r->problem);
-    buf_printf(&r->problem, "'%s' is not valid UTF-8; " MR_ENCODING_ADVICE, text_show(text).text);
+    buf_printf(&r->problem, "'%s' is not valid UTF-8; %s", text_show(text).text,
+               r->records->is_mostly_utf8 ? MR_DAMAGE_ADVICE : MR_ENCODING_ADVICE);
     return true;
 }
 
 bool mr__rows_is_broken(struct mr_rows *r, struct slice record)
 {
+    if (r->records->has_nul && mr__find(record, 0) < record.n) {
+        buf_clear(&r->problem);
+        buf_printf(&r->problem, "the line contains NUL bytes; use --skip-bad if it is damaged, or " MR_NUL_ADVICE);
+        mr__rows_tally(r, MR_TALLY_BROKEN);
+        return true;
+    }
     if (!mr__split_may_have_broken_quote(r->in)) return false;
     if (!mr__has_broken_quote(mr__record_dialect(mr__split_format(r->in)), record)) return false;
     buf_clear(&r->problem);
@@ -353,6 +410,18 @@ struct slice mr__rows_trim(struct mr_rows *r, struct slice record)
                      r->task->path);
     }
     return slice_of(record.p, record.n - (r->trailing == MR_TRAILS));
+}
+
+struct slice mr__rows_fill(struct mr_rows *r, struct slice record)
+{
+    if (!mr__rules(r->task->format)->fills_rows) return record;
+    size_t fields = mr__fields_count(r->dialect, record);
+    if (fields >= r->width || text_trim(record).n == 0) return record;
+    mr__rows_tally(r, MR_TALLY_SHORT);
+    buf_clear(&r->space->filled);
+    put_bytes(&r->space->filled, record);
+    for (; fields < r->width; fields++) put_u8(&r->space->filled, r->dialect.separator);
+    return buf_slice(&r->space->filled);
 }
 
 struct mr_line mr__rows_divide(struct mr_rows *r, struct slice record)
@@ -454,7 +523,7 @@ bool mr__rows_number(struct mr_rows *r, struct mr_column *column, struct slice *
     bool had_sign = drop_sign(r, column, cell);
     struct slice written = text_trim(*cell);
     unsigned shows = 0;
-    if (!mr__number_read(r->style, cell, &r->number, &shows)) {
+    if (!mr__number_read(r->style, cell, &r->space->number, &shows)) {
         r->is_ambiguous = shows == MR_SHOWS_BOTH;
         buf_clear(&r->problem);
         mr__number_complain(r->style, written, &r->problem);
@@ -471,6 +540,20 @@ bool mr__rows_sort_number(struct mr_rows *r, struct mr_column *column, uint32_t 
     if (by_value && cell->n && (isalpha(cell->p[0]) || mr__has_date_marks(*cell))) return true;
     if (!needs_look(r, column, *cell) || (by_value && mr__is_address(r->style, *cell))) return true;
     return mr__rows_number(r, column, cell, true);
+}
+
+bool mr__rows_typed_key(struct mr_rows *r, const struct mr_type *type, struct mr_column *column, struct mr_typed *cell,
+                        struct buf *out)
+{
+    struct mr_column own = {.evidence.column = type->column};
+    cell->text = mr__drop_padded_quotes(r->dialect, cell->text);
+    if (r->dialect.separator != ' ') cell->rest = (struct slice){0};
+    if (type->kind == MR_KIND_NUMBER && !mr__rows_number(r, column ? column : &own, &cell->text, false)) return false;
+    if (mr__type_key(type, cell, out)) return true;
+    buf_clear(&r->problem);
+    mr__type_complain(type, cell->text, &r->problem);
+    mr__rows_advise(r, column ? column : &own, cell->text, &r->problem);
+    return false;
 }
 
 /* ---- times ---- */
@@ -496,7 +579,11 @@ enum mr_time_fault mr__rows_period(struct mr_rows *r, const struct selection *se
     struct mr_time time;
     if (period->more_columns && r->dialect.separator != ' ')
         cell = mr__fields_join(r->dialect, cell, rest, period->more_columns, &r->bare);
-    enum mr_time_fault fault = read_time(r, mr__use(MR_USE_PERIOD, key), cell, rest, &time);
+    const struct mr_type *type = r->types->n ? mr__type_of(r->types, selection->columns[key]) : NULL;
+    struct mr_typed typed = {.text = cell, .rest = r->dialect.separator == ' ' ? rest : (struct slice){0}};
+    enum mr_time_fault fault = type && (type->format || type->kind != MR_KIND_TIME)
+                                   ? mr__type_time(type, &typed, &time)
+                                   : read_time(r, mr__use(MR_USE_PERIOD, key), cell, rest, &time);
     if (fault) return fault;
     if (time.is_date && period->period < MR_DAY) return MR_TIME_NO_CLOCK;
     if (time.is_shifted) tally_first(r, MR_TALLY_SHIFTED);
@@ -506,9 +593,15 @@ enum mr_time_fault mr__rows_period(struct mr_rows *r, const struct selection *se
 
 void mr__rows_blame_time(struct mr_rows *r, uint32_t column, struct slice cell, enum mr_time_fault fault)
 {
+    const struct mr_type *type = mr__type_of(r->types, column);
     buf_clear(&r->problem);
-    buf_printf(&r->problem, "'%s' in column %s %s", text_show(cell).text, mr__rows_column_name(r, column).text,
-               mr__time_fault_text(fault));
+    if (type && type->format && fault == MR_TIME_UNKNOWN)
+        mr__type_complain(type, cell, &r->problem);
+    else
+        buf_printf(&r->problem, "'%s' in column %s %s", text_show(cell).text, mr__rows_column_name(r, column).text,
+                   mr__time_fault_text(fault));
+    if (!type && fault == MR_TIME_UNKNOWN && mr__looks_like_date(cell) && !r->task->format->table.join.kind)
+        buf_printf(&r->problem, "%s", "; give its format, as in --type NAME=time:%m/%d/%Y");
 }
 
 void mr__rows_advise(struct mr_rows *r, const struct mr_column *column, struct slice cell, struct buf *out)
@@ -558,11 +651,13 @@ void mr__rows_observe(struct mr_rows *r, struct mr_line line)
         struct mr_column *column = &r->columns[i];
         if (column->evidence.column > line.fields) continue;
         if (i < r->conditions_n && query_of(r)->conditions[i].test != MR_TEST_NUMBER) continue;
+        const struct mr_type *type = mr__type_of(r->types, column->evidence.column);
+        if (type && type->kind != MR_KIND_NUMBER) continue;
         struct slice cell = cell_of(r, line, column);
         unsigned shows = 0;
         if (!needs_look(r, column, cell)) continue;
         drop_sign(r, column, &cell);
-        mr__number_read(r->style, &cell, &r->number, &shows);
+        mr__number_read(r->style, &cell, &r->space->number, &shows);
         if (shows != MR_SHOWS_BOTH) add_evidence(r, column, shows, cell);
     }
 }
@@ -595,12 +690,12 @@ void mr__rows_observe_copy(struct mr_rows *r, struct slice record)
     for (size_t i = 0; more; i++) {
         struct slice cell = mr__fields_take(r->dialect, &record, &more, &r->cell);
         unsigned shows = 0;
-        if (i == r->copied.n) put_u8(&r->copied, 0);
+        if (i == r->space->copied.n) put_u8(&r->space->copied, 0);
         if (!may_cast_doubt(cell) || mr__is_missing(r->missing, (uint32_t)i + 1, cell)) continue;
         mr__number_take_sign(&cell, &r->bare);
-        mr__number_read(r->style, &cell, &r->number, &shows);
-        if (shows == MR_SHOWS_COMMA) r->copied.p[i] |= MR_COPIES_COMMA;
-        if (shows == MR_SHOWS_BOTH) r->copied.p[i] |= MR_COPIES_BOTH;
+        mr__number_read(r->style, &cell, &r->space->number, &shows);
+        if (shows == MR_SHOWS_COMMA) r->space->copied.p[i] |= MR_COPIES_COMMA;
+        if (shows == MR_SHOWS_BOTH) r->space->copied.p[i] |= MR_COPIES_BOTH;
     }
 }
 
@@ -641,15 +736,37 @@ static bool differs_only_in_zeros(struct slice a, struct slice b)
     return mark < end && (end == shorter.n || (mark == shorter.n && end == mark + 1)) && mr__is_number(longer);
 }
 
+/* R writes 100000 as 1e+05. Without the sign, 1e5 may also be a hexadecimal code. */
+static bool has_exponent(struct slice number, bool is_signed)
+{
+    size_t at = 0;
+    while (at < number.n && (number.p[at] | ' ') != 'e') at++;
+    return at + 1 < number.n && (!is_signed || !isdigit(number.p[at + 1]));
+}
+
+/* Such a number has one digit before its point. */
+static inline bool may_have_exponent(struct slice text)
+{
+    return text.n > 2 && (text.p[0] == '-' || (uint8_t)(text.p[1] - '0') > 9);
+}
+
 static enum mr_verdict test_text(struct mr_rows *r, const struct mr_condition *c, size_t index, struct slice key)
 {
     bool is_equal = equals_operand(r, index, key);
-    if (is_equal || !differs_only_in_zeros(key, c->value)) return verdict_of(c, !is_equal);
+    struct decimal number;
+    bool has_its_value = !is_equal && c->is_number && (may_have_exponent(key) || may_have_exponent(c->value)) &&
+                         (has_exponent(key, false) || has_exponent(c->value, false)) &&
+                         mr__decimal_parse(key, &number) && mr__decimal_compare(&number, &c->number) == 0;
+    if (has_its_value && (has_exponent(key, true) || has_exponent(c->value, true))) {
+        mr__tally_note(mr__tally(r->account, MR_TALLY_EQUAL, index), &r->place, key);
+        return verdict_of(c, 0);
+    }
+    if (is_equal || !(has_its_value || differs_only_in_zeros(key, c->value))) return verdict_of(c, !is_equal);
     r->is_ambiguous = true;
     buf_clear(&r->problem);
     buf_printf(&r->problem,
                "'%s' equals the number in --where '%s', but not its text; write the number as the cells do, compare "
-               "numbers with < and >, or match the text with ~ or !~",
+               "numbers with < and >, match the text with ~ or !~, or give the column a --type",
                text_show(key).text, text_show(slice_str(c->text)).text);
     return MR_ROW_BAD;
 }
@@ -691,9 +808,24 @@ static struct slice fields_after(struct mr_line line, const struct mr_column *co
     return slice_of(line.text + start, line.length - start);
 }
 
+/* An empty cell differs from every value, and is neither below nor above it. */
+static enum mr_verdict test_typed(struct mr_rows *r, const struct mr_condition *c, struct mr_line line,
+                                  struct mr_column *column)
+{
+    struct mr_typed cell = {.text = cell_of(r, line, column), .rest = fields_after(line, column)};
+    if (mr__rows_is_invalid(r, cell.text)) return MR_ROW_BAD;
+    if (text_trim(cell.text).n == 0) return c->test == MR_TEST_TEXT ? verdict_of(c, 1) : MR_ROW_DROPPED;
+    buf_clear(&r->space->key);
+    if (!mr__rows_typed_key(r, column->type, column, &cell, &r->space->key)) return MR_ROW_BAD;
+    int order = slice_cmp(buf_slice(&r->space->key), buf_slice(&column->typed_bound));
+    if (order == 0) mr__tally_note(mr__tally(r->account, MR_TALLY_EQUAL, column->evidence.role), &r->place, cell.text);
+    return verdict_of(c, order);
+}
+
 static enum mr_verdict test_cell(struct mr_rows *r, const struct mr_condition *c, struct mr_line line,
                                  struct mr_column *column)
 {
+    if (column->type) return test_typed(r, c, line, column);
     bool is_text = c->test == MR_TEST_TEXT || c->test == MR_TEST_PATTERN;
     struct slice cell = is_text ? key_of(r, line, column) : cell_of(r, line, column);
     struct decimal number;
@@ -777,7 +909,7 @@ static void count_tested(struct mr_rows *r, struct mr_line line, bool is_kept, c
     const struct mr_query *q = query_of(r);
     for (size_t i = 0; i < r->conditions_n; i++) {
         struct mr_column *column = &r->columns[i];
-        bool is_numeric = q->conditions[i].test == MR_TEST_NUMBER;
+        bool is_numeric = column->type ? column->type->kind == MR_KIND_NUMBER : q->conditions[i].test == MR_TEST_NUMBER;
         if (column->evidence.column > line.fields || !(is_numeric || q->missing)) continue;
         struct slice cell = written_cell(r, line, column), plain = cell;
         if (mr__is_missing(r->missing, column->evidence.column, cell)) {
@@ -786,7 +918,8 @@ static void count_tested(struct mr_rows *r, struct mr_line line, bool is_kept, c
         } else if (is_numeric && needs_look(r, column, cell)) {
             if (is_tested_earlier(r, i, true) || (is_kept && mapper_converts(r, column->evidence.column))) continue;
             bool had_sign = drop_sign(r, column, &plain);
-            if (mr__number_read(r->style, &plain, &r->number, &(unsigned){0})) count_number(r, cell, plain, had_sign);
+            if (mr__number_read(r->style, &plain, &r->space->number, &(unsigned){0}))
+                count_number(r, cell, plain, had_sign);
         }
     }
 }
@@ -817,7 +950,8 @@ enum mr_verdict mr__rows_filter(struct mr_rows *r, struct mr_line line)
         if (column->evidence.column <= line.fields) {
             bool is_plain = is_plain_number(line, column, &number);
             verdict = is_plain ? verdict_of(c, mr__term_compare(number, column->bound)) : test_cell(r, c, line, column);
-            if (c->is_time && c->time.form == MR_TIME_DATE_DIGITS && mistakes_unit(r, c, cell_of(r, line, column)))
+            if (c->is_time && c->time.form == MR_TIME_DATE_DIGITS && !column->type &&
+                mistakes_unit(r, c, cell_of(r, line, column)))
                 verdict = MR_ROW_BAD;
             unseen -= is_plain || c->test != MR_TEST_NUMBER;
         }

@@ -9,6 +9,7 @@
 #include "mr/tables/missing.h"
 #include "mr/tables/query.h"
 #include "mr/tables/records.h"
+#include "mr/tables/types.h"
 #include "util/text.h"
 
 /* Further bits of enum mr_shows, for a column that the job may copy without reading its numbers. */
@@ -21,7 +22,15 @@ struct mr_column {
     uint32_t asked;     /* the first sign that it had */
     uint64_t exception; /* the offset of a number without that sign */
     struct mr_evidence evidence;
-    struct mr_term bound; /* of its condition, if that is a short number; otherwise MR_TERM_EMPTY */
+    struct mr_term bound;       /* of its condition, if that is a short number; otherwise MR_TERM_EMPTY */
+    const struct mr_type *type; /* of the column of a condition that compares by it, or NULL */
+    struct buf typed_bound;     /* the value of that condition as a key */
+};
+
+/* The buffers that only rows.c uses. */
+struct mr_rows_space {
+    struct buf number, filled, key;
+    struct buf copied; /* a byte of MR_COPIES bits for each column */
 };
 
 /* The caller sets the first five fields, and keeps the offset of `place` at the current row. */
@@ -41,8 +50,9 @@ struct mr_rows {
     size_t columns_n, conditions_n;
     struct mr_missing *missing;
     struct mr_forms *forms;
-    struct buf starts, cell, bare, number, emptied;
-    struct buf copied;  /* a byte of MR_COPIES bits for each column */
+    struct mr_types *types;
+    struct mr_rows_space *space;
+    struct buf starts, cell, bare, emptied;
     struct buf problem; /* why a row was refused */
     bool is_ambiguous;  /* --skip-bad must not hide that problem */
 };
@@ -104,13 +114,15 @@ bool mr__rows_has_other_width(struct mr_rows *r, struct slice record, size_t fie
 bool mr__rows_holds_totals(struct mr_rows *r, struct slice record);
 bool mr__rows_is_invalid(struct mr_rows *r, struct slice text);
 
-/* Returns true and a `problem` if the record is a line of a log with a broken quote. */
+/* Returns true and a `problem` if the record is a line with a NUL, or one of a log with a broken quote. */
 bool mr__rows_is_broken(struct mr_rows *r, struct slice record);
 /* Returns true for white space, and below a header also for an empty row of a spreadsheet. The row of a JSON object is
  * never blank. */
 bool mr__rows_is_blank(const struct mr_rows *r, struct slice record);
 /* Removes a separator that follows the header's last column, if all rows of the file have one. */
 struct slice mr__rows_trim(struct mr_rows *r, struct slice record);
+/* Gives a short row its missing cells if the job has --fill-rows. The result is valid until the next call. */
+struct slice mr__rows_fill(struct mr_rows *r, struct slice record);
 /* Finds the fields up to the last declared column. The result is valid until the next call. */
 struct mr_line mr__rows_divide(struct mr_rows *r, struct slice record);
 /* Returns a cell that the line has, without its quotes and after --missing. It is valid until the next call. */
@@ -138,6 +150,10 @@ struct slice mr__rows_empty_missing(struct mr_rows *r, struct slice record, cons
 bool mr__rows_number(struct mr_rows *r, struct mr_column *column, struct slice *cell, bool is_used);
 /* The same for the cell of a sort key with these flags, which may order other values too. */
 bool mr__rows_sort_number(struct mr_rows *r, struct mr_column *column, uint32_t flags, struct slice *cell);
+/* Appends the key of a cell with a --type, as mr__type_key() does. Returns false and a `problem` if the cell does not
+ * have that type. `column` is NULL unless it was declared. */
+bool mr__rows_typed_key(struct mr_rows *r, const struct mr_type *type, struct mr_column *column, struct mr_typed *cell,
+                        struct buf *out);
 /* Appends the period of a key whose cell is not empty. `rest` is the line after it, in which the time may continue. */
 enum mr_time_fault mr__rows_period(struct mr_rows *r, const struct selection *selection, size_t key, struct slice cell,
                                    struct slice rest, struct buf *out);

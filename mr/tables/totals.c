@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "mr/tables/date.h"
+#include "mr/tables/types.h"
 #include "mr/tables/varint.h"
 #include "mr/util.h"
 
@@ -70,13 +71,14 @@ static bool offer_text(struct mr_totals *t, struct slice text)
     struct mr_long_totals *rest = rest_of(t);
     struct decimal number, other;
     struct mr_time time;
-    bool is_number = mr__decimal_parse(text, &number);
-    if (!is_number && mr__time_read(text, NULL, &time)) return false;
+    bool is_ranked = mr__is_ranked(text), is_number = !is_ranked && mr__decimal_parse(text, &number);
+    if (!is_ranked && !is_number && mr__time_read(text, NULL, &time)) return false;
     *(is_number ? &rest->has_numbers : &rest->has_dates) = true;
     for (int smallest = 0; smallest < 2; smallest++) {
         struct buf *best = smallest ? &rest->min : &rest->max;
-        if (is_number ? mr__decimal_parse(buf_slice(best), &other) && !mr__decimal_beats(&number, &other, smallest)
-                      : !date_beats(text, &time, buf_slice(best), smallest))
+        if (is_ranked   ? best->n && (slice_cmp(text, buf_slice(best)) < 0) != smallest
+            : is_number ? mr__decimal_parse(buf_slice(best), &other) && !mr__decimal_beats(&number, &other, smallest)
+                        : !date_beats(text, &time, buf_slice(best), smallest))
             continue;
         buf_clear(best);
         put_bytes(best, text);
@@ -249,7 +251,7 @@ static bool print_time(const struct mr_totals *t, bool smallest, struct buf *out
         if (times[0].form != times[1].form || times[0].form == MR_TIME_EARLY) return false;
         if (date_beats(ends[smallest], &times[smallest], best, smallest)) best = ends[smallest];
     }
-    put_bytes(out, best);
+    put_bytes(out, mr__is_ranked(best) ? mr__ranked_text(best) : best);
     return !t->rest->has_numbers;
 }
 

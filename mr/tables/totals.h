@@ -18,7 +18,7 @@ struct mr_totals {
 
 /* The three functions that add return an upper bound for the memory that they have allocated. */
 size_t mr__totals_add_slowly(struct mr_totals *t, struct mr_term term);
-/* `text` must be a number or a date. */
+/* `text` must be a number, a date or a ranked cell (types.h). */
 size_t mr__totals_add_text(struct mr_totals *t, struct slice text);
 
 static inline size_t mr__totals_add(struct mr_totals *t, struct mr_term term)

@@ -98,8 +98,8 @@ SUBFOLDERS = {
     "mr/shuffle": ". job apps/words.h tables/query.h tables/totals.h tables/varint.h",
     "mr/job": ". apps/apps.h input sched shuffle worker/workdir.h each/each.h each/origin.h each/results.h "
               "tables/account.h tables/cells.h tables/date.h tables/forms.h tables/join.h tables/key_text.h "
-              "tables/layout.h "
-              "tables/lookup.h tables/number.h tables/query.h tables/rows.h",
+              "tables/columns.h tables/layout.h "
+              "tables/lookup.h tables/number.h tables/query.h tables/rows.h tables/types.h",
     "mr/tables": ". input job shuffle apps/apps.h apps/pattern.h apps/unicode.h task/skip.h task/task.h",
     "mr/each": ". job coordinator/coord.h coordinator/feedback.h coordinator/losses.h coordinator/output.h "
                "coordinator/reclaim.h coordinator/standby.h coordinator/ticker.h input/source.h task/environ.h "

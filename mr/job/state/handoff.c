@@ -11,7 +11,9 @@
 #include "mr/job/state/chain.h"
 #include "mr/tables/join.h"
 #include "mr/tables/account.h"
+#include "mr/tables/columns.h"
 #include "mr/tables/query.h"
+#include "mr/tables/types.h"
 #include "mr/util.h"
 
 /* A join and a summary write TABs, and know the names of their columns. */
@@ -63,11 +65,119 @@ static bool needs_csv(const struct job *earlier, const struct mr_options *o, con
     return !reads_files && (o->input_format == MR_IN_LINES || o->input_format == MR_IN_CSV);
 }
 
+/* ---- the table of the earlier job ---- */
+
+static bool has_name(const char *list)
+{
+    struct name_count count = {0};
+    if (list) mr__columns_count(MR_TABS, list, slice_str(""), &count);
+    return count.wanted;
+}
+
+/* Returns true if an option gives a column by its name. */
+static bool names_columns(const struct mr_settings *s)
+{
+    const struct mr_query_settings *q = s->query ? s->query : &(struct mr_query_settings){0};
+    struct buf list = {0};
+    struct slice name;
+    const char *figures = q->compute;
+    for (bool more = figures != NULL; more;) {
+        more = mr__take_name(&figures, ",", &name);
+        size_t colon = mr__find(name, ':');
+        if (colon < name.n) buf_printf(&list, "%.*s,", (int)(name.n - colon - 1), name.p + colon + 1);
+    }
+    for (size_t i = 0; i < q->where_n; i++) {
+        mr__take_name(&(const char *){q->where[i]}, "<>!=~", &name);
+        buf_printf(&list, "%.*s,", (int)name.n, name.p);
+    }
+    buf_printf(&list, "1");
+    bool found = has_name((const char *)list.p) || has_name(q->by) || has_name(s->columns);
+    for (size_t i = 0; !q->by && !q->compute && i < s->extras.sort_keys_n; i++)
+        found |= mr__sort_key_parse(s->extras.sort_keys[i], &(struct sort_key){0}, NULL) < 0;
+    buf_free(&list);
+    return found;
+}
+
+static bool selects_columns(const struct mr_settings *s)
+{
+    return s->columns || s->extras.sort_keys_n ||
+           (s->query && (s->query->by || s->query->compute || s->query->where_n));
+}
+
+static bool knows_names(const struct job *j)
+{
+    const struct format *f = &j->format;
+    if (mr__summarizes(f) || copies_json_cells(j)) return true;
+    return f->text.header && (f->table.join.kind || copies_rows(j));
+}
+
+/* Returns true if the result has this column of the input, under the same name or number. */
+static bool keeps_column(const struct job *j, struct slice name)
+{
+    const struct format *f = &j->format;
+    const char *list = mr__summarizes(f) ? f->table.query->by : f->table.columns;
+    struct slice item;
+    if (!mr__summarizes(f) && (!copies_rows(j) || !list)) return copies_rows(j);
+    for (bool more = list && !mr__number(name, &(int64_t){0}); more;) {
+        more = mr__take_name(&list, ",", &item);
+        if (slice_eq(item, name)) return true;
+    }
+    return false;
+}
+
+/* A job that does not say how to read its columns takes that from the job before it. */
+static void inherit_table(const struct job *earlier, struct mr_options *o, struct mr_settings *s, struct buf *words)
+{
+    const struct format *f = &earlier->format;
+    if (!selects_columns(s) || o->input_format != MR_IN_LINES || o->separator || s->record_lines > 1) return;
+    if (!o->map || !(mr__program_is_built_in(o->map) || mr__names_summary(o->map))) return;
+    bool copies = copies_rows(earlier) && !mr__writes_csv(f) && !f->table.join.kind;
+    if (copies && f->input == MR_IN_JSONL && !f->table.columns && names_columns(s) && !s->extras.header) {
+        o->input_format = MR_IN_JSONL;
+        buf_printf(words, " --input-format jsonl");
+        return;
+    }
+    if (copies && f->input == MR_IN_CSV && !quoted_separator(earlier) && !mr__divides_at_blanks(f)) {
+        o->input_format = MR_IN_CSV;
+        s->csv_escape = (char)f->table.escape;
+        buf_printf(words, " --input-format csv");
+        if (s->csv_escape) buf_printf(words, " --csv-escape %s", text_word((char[]){s->csv_escape, 0}).text);
+    }
+    if (copies && !f->table.layout.finds_separator && !quoted_separator(earlier) && !mr__divides_at_blanks(f)) {
+        o->separator = (char)f->separator;
+        buf_printf(words, " --field-separator %s", text_word((char[]){o->separator, 0}).text);
+    }
+    bool has_types = false;
+    for (struct slice types = buf_slice(&mr__rules(f)->types), name; mr__type_next(&types, &name);)
+        has_types |= keeps_column(earlier, name) && !mr__number(name, &(int64_t){0});
+    if (s->extras.header || !knows_names(earlier) || !(names_columns(s) || has_types)) return;
+    s->extras.header = true;
+    buf_printf(words, " --header");
+}
+
+void mr__handoff_types(const struct job *earlier, const struct mr_options *o, const struct mr_settings *s,
+                       struct buf *types, struct buf *words)
+{
+    struct slice list = buf_slice(&mr__rules(&earlier->format)->types), name;
+    bool sorts = mr__names_summary(o->map) || (o->map && strcmp(o->map, "sort") == 0) || (s->query && s->query->by);
+    bool compares = selects_columns(s) && !s->join.with_n && o->map &&
+                    (sorts || (mr__program_is_built_in(o->map) && o->reduce && strcmp(o->reduce, "none") == 0));
+    for (const char *text; compares && (text = mr__type_next(&list, &name));) {
+        bool has_names = s->extras.header || o->input_format == MR_IN_JSONL;
+        if (!keeps_column(earlier, name) || !(has_names || mr__number(name, &(int64_t){0}))) continue;
+        buf_append(types, text, strlen(text) + 1);
+        buf_printf(words, " --type ");
+        text_shell_quote(words, text);
+    }
+    if (s->query) put_bytes(types, slice_of(s->query->types.p, s->query->types.n));
+}
+
 void mr__handoff_options(const struct job *earlier, struct mr_options *o, struct mr_settings *s, struct buf *words)
 {
     /* Raw output has no records, and the other two options say how the user wants the bytes to be read. */
     if (earlier->format.output == MR_OUT_RAW || s->extras.encoding || s->extras.raw_input) return;
     if (s->join.with_n) return; /* Its options also describe the other table; see connect_join(). */
+    inherit_table(earlier, o, s, words);
     if (needs_csv(earlier, o, s)) {
         o->input_format = MR_IN_CSV;
         o->separator = (char)quoted_separator(earlier);
@@ -137,8 +247,7 @@ int mr__handoff_connect(struct job *earlier, struct job *later, bool asked_for_r
         buf_printf(why, "a summary writes its figures with a decimal point; omit --decimal-mark in the job after it");
         return -EINVAL;
     }
-    bool has_names = mr__summarizes(from) || copies_json_cells(earlier) || (from->table.join.kind && from->text.header);
-    if (has_names && to->text.header && !from->table.output_header.n) from->table.copies_header = true;
+    if (knows_names(earlier) && to->text.header && !from->table.output_header.n) from->table.copies_header = true;
     if (to->text.header && !may_write_header(earlier)) {
         buf_printf(why, "--header after --then would drop the first record of each part, because the job before it "
                         "writes no header; give that job --output-header, or omit --header");
@@ -159,6 +268,8 @@ int mr__handoff_connect(struct job *earlier, struct job *later, bool asked_for_r
     if (to->chain.exact_csv) to->text.normalize = false;
     return 0;
 }
+
+bool mr__handoff_may_add(const struct job *j) { return !copies_rows(j) && !mr__writes_joined_rows(&j->format); }
 
 bool mr__handoff_may_pass_csv(const struct job *j)
 {

@@ -8,6 +8,10 @@
  * it has added to `words`, for the command that reruns a task. */
 void mr__handoff_options(const struct job *earlier, struct mr_options *o, struct mr_settings *s, struct buf *words);
 
+/* Appends the types of the columns that `earlier` passes on, and then those of the job itself, each with a NUL. */
+void mr__handoff_types(const struct job *earlier, const struct mr_options *o, const struct mr_settings *s,
+                       struct buf *types, struct buf *words);
+
 /* Completes both jobs after `later` was made from those options. `asked_for_raw` says that the user gave it
  * --raw-input. Returns 0, or -EINVAL and `why`. */
 int mr__handoff_connect(struct job *earlier, struct job *later, bool asked_for_raw, struct buf *why);
@@ -32,6 +36,9 @@ int mr__handoff_task(const char *input, struct job *j, struct buf *why);
  * job with this number, from 1. Returns 0, or a negative
  * error and `why`. */
 int mr__handoff_read_account(const char *output, uint32_t job, struct counters *out, struct buf *why);
+
+/* Returns true unless the job is known to keep its rows apart. */
+bool mr__handoff_may_add(const struct job *j);
 
 /* Returns true if the job may print the rows of CSV that it reads, without knowing their cells. */
 bool mr__handoff_may_pass_csv(const struct job *j);

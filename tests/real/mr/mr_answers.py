@@ -80,13 +80,13 @@ class Tables(JobCase):
     def test_an_amount_is_not_ranked_as_text(self):
         for cell in "(500)", "($1,200.50)", "500-":
             write("in", f'units\n9\n"{cell}"\n')
-            self.refused("is not a number.*NAME:b", *CSV, "--sort-key=units")
-        for cells in "900\n1.5K", "9 kg\n100 kg":
-            write("in", f"units\n{cells}\n")
-            self.refused("--limit would rank it as text.*NAME:b", *CSV, "--sort-key=units:r", "--limit=1")
+            self.refused("--type units=text", *CSV, "--sort-key=units")
+        write("in", "units\n900\n1.5K\n")
+        self.refused("--type units=text", *CSV, "--sort-key=units:r", "--limit=1")
+        write("in", "units\n9 kg\n100 kg\n")
         self.assertEqual(self.job(*CSV, "--sort-key=units:b", "--limit=1"), b"100 kg\n")
         write("in", "units\n12a\n10\n9\n(none)\n-\n")
-        self.assertEqual(self.job(*CSV, "--sort-key=units"), b"9\n10\n(none)\n-\n12a\n")
+        self.assertEqual(self.job(*CSV, "--sort-key=units", "--type=units=text"), b"(none)\n-\n10\n12a\n9\n")
         write("in", "street\n12 Main Street\n1 Bay Road\n")
         self.assertEqual(self.job(*CSV, "--sort-key=street", "--limit=1"), b"1 Bay Road\n")
 
@@ -151,7 +151,7 @@ class Tables(JobCase):
         write("in", "town,units\n" + ROWS)
         before = self.job(*TOTAL)
         for cause, data in (("no input has a header", b""), ("the row has 3 fields", b"town,units\na,1,2\n"),
-                            ("the row has 1 field", b"town,units\na\n"), ("hold totals", b"town,units\na,1\nTotal,1\n"),
+                            ("the row has 1 field", b"town,units\na\n"), ("hold totals", b"town,units,n\n,Total,1\n"),
                             ("not valid UTF-8", b"town,units\n" + b"K\xf6ln,1\n" * 40),
                             ("NUL bytes", b"town,units\na\0,1\n"),
                             ("trailing bytes", gzip.compress(b"town,units\n") + b"a,1\n")):

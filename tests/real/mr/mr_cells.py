@@ -96,9 +96,9 @@ class Agreement(JobCase):
         values = ["10", '"b"', "null", "-1e3", '"a"', "9.5", "true"]
         write("in", "".join(f'{{"k":{n},"v":{value}}}\n' for n, value in enumerate(values)))
         for job in [], ["--columns=k,v"], ["--columns=k,v", "--reduce=sort"]:
-            self.assertEqual(self.ranked("--input-format=jsonl", *job, "--sort-key=v"), [3, 5, 0, 4, 1, 6, 2])
-            self.assertEqual(self.ranked("--input-format=jsonl", *job, "--sort-key=v:r"), [0, 5, 3, 6, 1, 4, 2])
-        self.assertEqual(self.ranked("--input-format=jsonl", "--sort-key=v", "--missing=v=9.5")[:4], [3, 0, 4, 1])
+            self.assertEqual(self.ranked("--input-format=jsonl", *job, "--sort-key=v:n"), [3, 5, 0, 4, 1, 6, 2])
+            self.assertEqual(self.ranked("--input-format=jsonl", *job, "--sort-key=v:nr"), [0, 5, 3, 6, 1, 4, 2])
+        self.assertEqual(self.ranked("--input-format=jsonl", "--sort-key=v:n", "--missing=v=9.5")[:4], [3, 0, 4, 1])
 
     def test_a_range_of_names_sorts_each_column_by_value(self):
         write("in", "k,v,w\n1,10,1\n2,9,10\n3,9,9\n")
@@ -106,8 +106,8 @@ class Agreement(JobCase):
         self.assertEqual(self.ranked(*CSV, "--by=k,v,w", "--sort-key=v,w:r"), [1, 2, 3])
 
     def test_cells_in_their_order(self):
-        for cells in ("0:05|9:55|9:55:30.5|10:05|1:15 pm|9pm|23:00|100:00|NA|",
-                      "10.0.0.1|192.168.100.200|192.168.100.3|9.9.9.9", "1984|1.2.10|3:10 to Yuma|MAY-123|May|Mayo 5",
+        for cells in ("0:05|9:55|9:55:30.5|10:05|1:15 pm|9pm|23:00|100:00|",
+                      "10.0.0.1|192.168.100.200|192.168.100.3|9.9.9.9", "1.2.10|3:10 to Yuma|MAY-123|May|Mayo 5",
                       "-1e400|-1e60|-11|-1.01|-1|-1e-40|-1e-41|0|1e-41|1e-40|1e-39|1|1.001|1.01|1e58|1e59|1e60|1e61"):
             cells = cells.split("|")
             write("in", "k,v\n" + "".join(f"{n},{cell}\n" for n, cell in reversed(list(enumerate(cells)))))

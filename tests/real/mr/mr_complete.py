@@ -187,9 +187,9 @@ class Chain(JobCase):
             self.assertRegex(self.job(*grep).decode(), ":0:wörld\n$")
             self.assertEqual(self.job(*grep, "--raw-input"), b"")
 
-    def test_a_later_job_trims_padded_keys(self):
+    def test_a_later_job_keeps_padded_keys(self):
         write("in/a", "k \t1\n")
-        self.assertEqual(self.job(*CAT, "--then", *SUM), b"k\t1\n")
+        self.assertEqual(self.job(*CAT, "--then", *SUM), b"k \t1\n")
 
     def test_csv_and_pairs_pass_as_records(self):
         write("in/a", "x\n")

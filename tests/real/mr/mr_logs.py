@@ -146,7 +146,7 @@ class Rankings(JobCase):
     def test_names_positions_and_formats(self):
         write("in", 'Code,v\n10,1\n9,1\n9,\n"a\tb",5\n200,\n')
         job = *CSV, "--by=1", "--compute=count,max:v"
-        orders = {"code": '9 10 200 "a', "2,2nr 1r": '9 200 10 "a', "max_v:r Code": '"a 9 10 200',
+        orders = {"code:n": '9 10 200 "a', "2,2nr 1nr": '9 200 10 "a', "max_v:r Code:n": '"a 9 10 200',
                   "1,1V": '9 10 200 "a'}
         for keys, order in orders.items():
             rows = self.job(*job, *(f"--sort-key={key}" for key in keys.split())).decode().splitlines()

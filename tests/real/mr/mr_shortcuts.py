@@ -137,8 +137,8 @@ class Pass(JobCase):
              "d": ["2024-05-31", "2023-12-01", '"2024-01-01"', "", "2024-05-31 08:15 CEST", "2024-05-31T06:15:00.5Z"],
              "t": ["plain", '"two\nlines"', '"a ""b"""', "", "ü", '"c, d"', " padded "]}
     JOBS = ["--by=k --compute=count,count:t", "--by=k,day:d --missing=NA --compute=sum:n",
-            "--sort-key=d --sort-key=n:nr", "--columns=t,n,k --sort-key=k:r --sort-key=n --where=d!=",
-            "--sort-key=n:r --limit=9", "--by=k --sort-key=d:t --sort-key=n --reduce=cat",
+            "--sort-key=d --sort-key=n:nr", "--columns=t,n,k --sort-key=k:r --sort-key=n:n --where=d!=",
+            "--sort-key=n:nr --limit=9", "--by=k --sort-key=d:t --sort-key=n:n --reduce=cat",
             "--by=month:d,k --columns=n,k,d --sort-key=t:f --reduce=cat", "--where=t~a --sort-key=1"]
 
     def test_it_agrees_with_the_mapper(self):

@@ -136,7 +136,7 @@ class Layouts(JobCase):
         self.assertEqual(Path("out/_skipped").read_text().split("\t")[1], str(len("Sales\n\n" + SEMICOLONS)))
 
     def test_a_row_of_totals_is_bad(self):
-        for row in "Total,,8.5\n,,\n", ',"SUM:",8.5', "Total,,8.5\n" + PLAIN.splitlines()[0]:
+        for row in "Total,,8.5\n,,\n", '"SUM:",,8.5', "Total,,8.5\n" + PLAIN.splitlines()[0]:
             write("in", PLAIN + row)
             self.refused("seems to hold totals", *SUM, *CSV, "--split-size=20")
             self.assertEqual(self.job(*SUM, *CSV, "--skip-bad=1"), TOTALS)

@@ -64,10 +64,15 @@ static void expect_counts(const char *table, int status, const char *report)
 
 static void a_doubtful_table_keeps_the_report(void **state)
 {
-    static const char *const tables[] = {
-        "", "k,v\na,1,2\n", "k,v\na,1\nTotal,1\n", "k,v\n\xe9,1\n", "k,v\nv,k\n1,a\n", "1,2\n1,2\n2,2\n"};
+    static const char *const tables[] = {"", "k,v\na,1,2\n", "k,v\n\xe9,1\n", "k,v\nv,k\n1,a\n", "1,2\n1,2\n2,2\n"};
     expect_counts("k,v\na,1\nk,v\n a ,2\n", 0, "a\t2\n");
     for (size_t i = 0; i < sizeof tables / sizeof *tables; i++) expect_counts(tables[i], 1, "a\t2\n");
+}
+
+static void a_row_of_totals_is_a_group_of_its_own(void **state)
+{
+    expect_counts("k,v\na,1\nTotal,1\n", 0, "Total\t1\na\t1\n");
+    expect_counts("k,v,w\n,1,1\n,Total,1\n", 1, "Total\t1\na\t1\n");
 }
 
 static void a_saved_number_stays_in_doubt(void **state)
@@ -108,6 +113,7 @@ int main(void)
                                        cmocka_unit_test(a_night_without_matches_empties_the_report),
                                        cmocka_unit_test(a_doubtful_table_keeps_the_report),
                                        cmocka_unit_test(a_number_in_another_spelling_keeps_the_report),
+                                       cmocka_unit_test(a_row_of_totals_is_a_group_of_its_own),
                                        cmocka_unit_test(a_saved_number_stays_in_doubt),
                                        cmocka_unit_test(a_name_is_no_script)};
     return cmocka_run_group_tests(tests, test_begin, test_end);

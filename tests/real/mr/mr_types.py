@@ -1,0 +1,151 @@
+"""Ordinary tables give the right result, and the options that a refusal names do too."""
+import re
+import resource
+import shlex
+import unittest
+from pathlib import Path
+
+from mr_case import JobCase, write
+
+CSV = "--input-format csv --header "
+DAYS = "k,d\na,12/31/2023\nb,1/2/2024\nc,\na,11/05/2023\n"
+US = CSV + "--type d=time:%m/%d/%Y "
+STAGES = "stage,s\nload,1\ntotal,3\nload,3\ntotal,7\n"
+
+
+class Case(JobCase):
+    def gives(self, data, options, expected, **how):
+        write("in", data)
+        got = self.job(*shlex.split(options), **how).decode()
+        self.assertEqual(got.replace("\t", " ").splitlines(), expected.split("|"), options)
+
+    def fails(self, data, options, message):
+        write("in", data)
+        self.refused(message, *shlex.split(options))
+
+
+class DamagedLines(Case):
+    def test_nul(self):
+        log = b"a x\r\n\0\0\0b y\r\nc x\r\n"
+        for job in "--field-separator blanks --by 2", "--map 'cut -c3' --reduce count":
+            self.fails(log, job, "line 2: .*NUL.*--skip-bad")
+            self.gives(log, job + " --skip-bad 1", "x 2")
+        self.gives(log, "--app wc --skip-bad 1", "a 1|c 1|x 2")
+
+    def test_cut_character(self):
+        log = "été\nété\n".encode() + b"cut \xc3\n"
+        for job in "--app wc", "--app wc --encoding utf-8,cp1252", "--map cat --reduce count":
+            self.fails(log, job, "use --skip-bad")
+            self.assertNotIn("--encoding NAME", self.said)
+            self.gives(log, job + " --skip-bad 1", "été 2")
+        self.fails(log, "--app wc --encoding latin1", "would garble")
+        self.gives(b"\xe9t\xe9\n\xe9t\xe9\n", "--app wc --encoding utf-8,cp1252", "été 2")
+
+
+class OrdinaryRows(Case):
+    def test_totals_that_stay_apart(self):
+        self.gives(STAGES, CSV + "--by stage --compute mean:s --skip-bad 1", "load 2|total 5")
+        self.gives(STAGES, CSV + "--where s>3", "total,7")
+        self.gives(STAGES, CSV + "--by stage --then --sort-key stage:r", "total 2|load 2")
+
+    def test_totals_that_are_added(self):
+        for job in "--compute sum:s", "--by s", "--where s>0 --then --compute sum:s", "--compute count":
+            self.fails(STAGES, CSV + job, "seems to hold totals")
+
+    def test_one_equal_cell(self):
+        self.gives("word\na\nword\n", CSV + "--by word", "a 1|word 1")
+
+    def test_short_rows(self):
+        table = "k,a,b\nx,1,2\nx,3\n"
+        write("other", "k,c,d\nx,5\n")
+        self.fails(table, CSV + "--by k", "--fill-rows")
+        self.gives(table, CSV + "--by k --compute count,count:b --fill-rows", "x 2 1")
+        self.gives(table, CSV + "--app join --with other --on k --where b= --fill-rows", "x 3  5 ")
+
+    def test_comments(self):
+        table = 'k,v\n# one\na,"x\n# data"\n#b,2\nc,3\n# end\n'
+        self.fails(table, CSV + "--compute count", "--comment '#'")
+        for size in "5", "1M":
+            self.gives(table, CSV + f"--compute count --comment '#' --split-size {size}", "2")
+        for key in "k", "1":
+            self.gives("%k,v\nk,v\n%a,1\nb,2\n", CSV + f"--by {key} --comment %", "b 1", warning="header on line 2")
+        self.fails("k,v\na,1\nSource: census\n", CSV + "--compute count", "has 1 field")
+
+
+class Bytes(Case):
+    def test_keys_are_not_altered(self):
+        self.gives(" in\t1\nin \t2\ne\u0301\t3\n", "--map identity --reduce sum", " in 1|e\u0301 3|in  2")
+
+    def test_quotes_are_data(self):
+        self.gives('"a\t1\nb"\t2\n', "--compute sum:2", "3")
+
+
+class Types(Case):
+    def test_time(self):
+        self.gives(DAYS, US + "--sort-key d", "a,11/05/2023|a,12/31/2023|b,1/2/2024|c,")
+        self.gives(DAYS, US + "--sort-key d:r --limit 1", "b,1/2/2024")
+        self.gives(DAYS, US + "--compute min:d,max:d --split-size 9", "11/05/2023 1/2/2024")
+        self.gives(DAYS, US + "--by month:d --where d!=", "2023-11 1|2023-12 1|2024-01 1")
+        self.gives(DAYS, US + "--by d --sort-key d", "11/05/2023 1|12/31/2023 1|1/2/2024 1| 1")
+        self.gives(DAYS, US + "--by k --compute max:d --sort-key max:d --limit 1", "a 12/31/2023")
+        for condition in "d>12/31/2023", "d>=2024-01-01", "d=01/02/2024":
+            self.gives(DAYS, US + "--where " + condition, "b,1/2/2024")
+        self.fails("k,d\na,2/30/2024\n", US + "--sort-key d", "'2/30/2024' does not fit")
+        self.fails(DAYS, US + "--compute sum:d", "no sum")
+
+    def test_syslog(self):
+        log = "Oct  9 10:00:00 b\nFeb 29 09:00:00 a\n"
+        job = "--field-separator blanks --type '1=time:%b %d %T@2024' "
+        self.gives(log, job + "--by day:1", "2024-02-29 1|2024-10-09 1")
+        self.gives(log, job + "--compute min:1", "Feb 29 09:00:00")
+        self.gives(log, job + "--sort-key 1,1", "Feb 29 09:00:00 a|Oct  9 10:00:00 b")
+        self.fails(log, job.replace("@2024", "") + "--by day:1", "a format with a year")
+
+    def test_text_and_number(self):
+        table = "v\n9\n10\n1e+01\n"
+        self.gives(table, CSV + "--type v=text --compute min:v,max:v", "10 9")
+        self.gives(table, CSV + "--type v=text --where v>1f", "9")
+        self.gives(table, CSV + "--type v=number --where v=10.0", "10|1e+01")
+        self.gives(table, CSV + "--where v=10", "10|1e+01")
+        self.gives('{"v":"b"}\n{"v":"a"}\n', "--input-format jsonl --type v=text --compute max:v", "b")
+        self.fails(table, CSV + "--type w=text --sort-key v", "--type names 'w'")
+
+    def test_mixed_column(self):
+        for job, expected in (("--sort-key d:r", "b,2022-07|a,2021-03-04"),
+                              ("--by d --sort-key d:r", "2022-07 1|2021-03-04 1")):
+            table = "k,d\na,2021-03-04\nb,2022-07\n"
+            self.fails(table, CSV + job, "'2021-03-04' and '2022-07'")
+            self.gives(table, f"{CSV}{job} {re.search('--type [^ ]+', self.said)[0]}", expected)
+        self.fails("v\n1\ninf\n", CSV + "--sort-key v", "'1' and 'inf'")
+
+    def test_chain(self):
+        self.gives(DAYS, US + "--where k!=c --then --sort-key d:r --limit 1", "b,1/2/2024")
+        self.gives(DAYS, US + "--by d --then --compute max:d", "1/2/2024")
+        self.gives('k,v\n"a,b",1\n', CSV + "--where v>0 --then --by k --compute sum:v", "a,b 1")
+
+
+class Others(Case):
+    def test_bad_data_fails_at_once(self):
+        for how in "--local", "--workers=1":
+            write("in", "a\tx\n")
+            self.job("--map=identity", "--reduce=sum", "--attempts=4", status=1, how=how)
+            self.assertRegex(self.said, "map task 0 failed: ")
+            self.assertLessEqual(self.said.count("cannot be summed"), 2)
+
+    def test_search_for_ssh(self):
+        write("logs/a", "sshd\ncron\n")
+        self.mr("each", "--local", "--input=logs", "--output=out", "--", "grep", "-c", "ssh", "{}")
+        self.assertEqual(Path("out/a").read_text(), "1\n")
+        self.mr("each", "--local", "--input=logs", "--output=o2", "--dry-run", "--", "env", "ssh", "{}", status=1)
+
+    def test_cell_of_many_lines(self):
+        cell = '"' + 'a ""line""\n' * 200000 + '"'
+        before = resource.getrusage(resource.RUSAGE_CHILDREN).ru_utime
+        write("in", f"k,{cell}\n")
+        got = self.job("--input-format=csv", "--by=1", "--reduce=cat", "--output-format=csv")
+        self.assertTrue(got.decode() == f"k,{cell}\n")
+        self.assertLess(resource.getrusage(resource.RUSAGE_CHILDREN).ru_utime - before, 10)
+
+
+if __name__ == "__main__":
+    unittest.main()
