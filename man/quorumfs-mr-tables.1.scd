@@ -12,8 +12,9 @@ quorumfs-mr-tables - summarize, join, filter and sort tables with MapReduce jobs
 
 # DESCRIPTION
 
-A job reads a table if it has *--header*, *--input-format csv* or *jsonl*, or an option that divides or selects columns. The
-keys of other lines and pairs are bytes. *quorumfs-mr*(1) has the options and rules that apply to all jobs.
+A job reads a table if it has *--header*, *--input-format csv* or *jsonl*, or an option that divides or selects
+columns. Any other job compares its keys byte by byte, and this page does not apply to it. *quorumfs-mr*(1) has the
+options and rules that apply to all jobs.
 
 A job needs no mapper if its options say what to do. With *--by* or *--compute* it is a summary, and with *--sort-key* a
 sort. With only *--where* or *--columns*, it copies the selected rows in their order, or gives them to *--reduce*.
@@ -21,7 +22,8 @@ sort. With only *--where* or *--columns*, it copies the selected rows in their o
 # TABLE OPTIONS
 
 *--header*
-	Treat the first record of each file as a header. Commands get it with every split, and applications never.
+	Treat the first record of each file as a header. A mapper that is a shell command gets the header at the start of
+	every split. A built-in mapper or one in C does not get it as a row.
 
 *--type* _COLUMN_=*text*|*number*|*time*[:_FORMAT_]
 	Say how a column sorts and compares; see *Types*. It may be repeated.
@@ -39,8 +41,9 @@ sort. With only *--where* or *--columns*, it copies the selected rows in their o
 	Give a built-in mapper only the rows that meet the condition. See *Conditions*.
 
 *--missing* _LIST_
-	Read cells with one of these texts as empty, as in *--missing NA,-*. An item _COLUMN_=_TEXT_ applies to that
-	column alone, and only such an item may empty a key. Put a text that has an equals sign in double quotes.
+	Read cells with one of these texts as empty, as in *--missing NA,-*. An item _COLUMN_=_TEXT_ applies to that column
+	alone. Use that form for a key, such as a column of *--by*. A job fails if a plain item would empty a key. Put a
+	text that has an equals sign in double quotes.
 
 *--csv-escape* _C_
 	The character that escapes a quote inside CSV quotes.
@@ -53,8 +56,8 @@ sort. With only *--where* or *--columns*, it copies the selected rows in their o
 
 *--field-separator* _C_|*blanks*
 	The character between fields. With *blanks*, a built-in mapper other than join divides lines at runs of spaces and
-	TABs, as *awk*(1) does. Unless the job names columns, a missing field is empty. A single space as _C_ refuses a run
-	of spaces that would move a column.
+	TABs, as *awk*(1) does. If the job selects columns by number, a field that a line lacks is then empty. If _C_ is a
+	single space, a leading or repeated space before a column that the job uses fails the job.
 
 *--keep-formulas*
 	Write every cell of CSV output unchanged, even if a spreadsheet would run it.
@@ -74,7 +77,7 @@ sort. With only *--where* or *--columns*, it copies the selected rows in their o
 
 *--sort-key* _NAME_[:_OPTS_], *--limit* _N_
 	Order the rows of the result, and write only the first _N_, as one part. A key is a column of the result, such as
-	count:r, sum\_units or sum:units, or its position. Both sort by value.
+	count:r, sum\_units or sum:units, or its position. In either case, numbers sort as numbers; see *Sort keys*.
 
 The first three options may be repeated. Put a name that contains a comma in double quotes.
 
@@ -82,11 +85,13 @@ Figures are printed as by the reducers of the same names, and a sum cannot overf
 group has no other cells, its sum is 0 and its minimum, maximum and mean are empty. A row with one unreadable cell is bad
 as a whole.
 
-*min* and *max* also take *Times* and columns with a *--type*, and print such cells as they were written. Numbers beside
-times must be times of one unit, or the job fails.
+*min* and *max* also take *Times* and columns with a *--type*, and print such cells as they were written. A column
+may mix dates with counts since 1970, such as 1717143300, if all counts have the same unit. Any other number among
+dates fails the job.
 
-The result has TABs and quotes like that of a join. Its header has names such as town, count and sum\_units. It is
-written for *--output-header*, for CSV output with *--header*, and for a next job that has *--header*.
+The cells of the result are separated by TABs, and quoted as described under *JOINS*. Its columns have names such as
+town, count and sum\_units. The result begins with these names if you give *--output-header*, or both *--header* and
+*--output-format csv*. A next job that has *--header* gets them too.
 
 ## A summary of joined rows
 
@@ -96,23 +101,26 @@ columns of those rows, while *--where* applies to the input. For example, this s
 	\--input orders.csv --with shops.csv --on shop --by town --compute sum:amount
 
 The other table must fit into three quarters of *--memory*, and each of its rows must have the right number of fields.
-Otherwise the job is refused; use *--app join*, and summarize after *--then*. An unreadable cell of the other table makes the rows
-of the input bad that match it.
+Otherwise the job is refused; use *--app join*, and summarize after *--then*. If a cell of the other table is
+unreadable, each input row that matches its row counts as bad.
 
 ## Periods
 
 Periods are in UTC, and are written as 2024-05-31T06:15, 2024-05-31T06:00, 2024-05-31 and 2024-05.
 If the date and the time of day have adjacent columns, name a range, as in hour:day..time or hour:1..2.
-A column that has the very name hour:ts takes precedence. In JSON Lines, such a member must occur in the first MiB of the
-input, or be written in double quotes.
+
+If the table has a column whose name really is hour:ts, *--by hour:ts* means that column, and no period. In JSON
+Lines, the job looks for such a name only in the first MiB of the input. Put the name in double quotes to be certain.
 
 # SORTED GROUPS
 
 With *--by* and *--reduce* _PROGRAM_, each group reaches one reducer whole, sorted by *--sort-key* and then in input order.
-It need not fit into memory. As with *--by*, a key is a column of the input; without options, it sorts by value.
+It need not fit into memory. Here *--sort-key* names a column of the input; see *Sort keys*.
 
-A line has the columns of *--by*, and then the others of *--columns*, with TABs and quotes like those of a join. Without
-*--columns*, it has all others, or the whole line of JSON. CSV output and a next job read the reducer's lines with those quotes.
+Each line that the reducer gets begins with the columns of *--by*. The other columns follow, or only those of
+*--columns* if you give it. For JSON Lines without *--columns*, the whole line of JSON follows. The cells are
+separated by TABs, and quoted as described under *JOINS*. The reducer should quote its own output in the same way if
+it goes to CSV output or to a next job.
 
 # JOINS
 
@@ -140,8 +148,9 @@ or a row, except in an anti join without *--header*.
 
 Both tables may have any size, but the join is faster if the other one fits into three quarters of *--memory*.
 
-A join after *--then* knows the format of a built-in program's result or of CSV output, so its options describe only
-the other table. After any other job, they describe both tables.
+A join after *--then* reads the result of the job before it. If a built-in program has written that result, or if it
+is CSV output, the join already knows its format. Options such as *--input-format* then describe only the table of
+*--with*. Otherwise they describe both tables.
 
 # READING TABLES
 
@@ -156,7 +165,7 @@ summary, a join, sorted groups and the mapper identity compare in Unicode's form
 :  They are dropped, unless they are inside its quotes.
 |  Oslo and OSLO, or 1 and 01
 :  These are different keys.
-|  A quoted field that another format would cut
+|  A separator inside quotes, without *--input-format csv*
 :  The job fails if it uses that field.
 |  An unclosed quote, or text after a closing one
 :  The job fails. In a log with spaces, only that row is bad.
@@ -212,9 +221,14 @@ A bad row fails a job that uses columns, unless *--skip-bad* leaves it out.
 
 ## Chains
 
-A built-in job after *--then* that selects columns takes over what the job before it knows about its result, unless it
-has *--input-format* or *--field-separator*. It gets the format of copied rows, and the header if it names a column.
-A column that is copied or is a key keeps its type.
+You need not describe a table again after *--then*. If the later job is built in and selects columns, it takes these
+from the job before it:
+
+- the format of the rows, if that job has copied them;
+- the header, if the later job names a column;
+- the type of each column that was copied or is a key.
+
+It takes none of them if it has its own *--input-format* or *--field-separator*.
 
 ## JSON Lines
 
@@ -225,11 +239,15 @@ Strings are decoded, numbers keep their digits, and arrays and objects are their
 writes. Null and absent members are empty. A string such as "12.5" counts as a number, but the rules of *Numbers* do not apply.
 
 A line is bad if it is not one valid object, has one of the job's paths twice, or nests more than 256 levels. Blank lines are
-ignored. A path that no line has fails the job, unless conditions on other paths leave no row, or the job has
-*--where* _PATH_*!=*. Convert an array or indented JSON with *jq -c*.
+ignored. If no line has one of the job's paths, the job fails, because the path is probably mistyped. It only warns
+if conditions on other paths leave no row, or if you add *--where* _PATH_*!=*, which selects the lines that have the
+path. Convert an array or indented JSON with *jq -c*.
 
-The format serves a summary, and the other built-in mappers with *--columns*, whose rows have TABs and quotes like those of
-a join. A join must follow after *--then*, and its *--with* needs a job of its own. Without *--columns*, a filter and a sort keep their lines whole.
+A summary reads JSON Lines directly. A filter or a sort writes whole lines of JSON. With *--columns*, a built-in
+mapper turns each line into a row of those cells, separated by TABs and quoted as described under *JOINS*.
+
+A join cannot read JSON Lines. Convert its input with *--columns*, and join after *--then*. Convert the table of
+*--with* in a separate job first.
 
 ## Conditions
 
@@ -251,7 +269,7 @@ applies to the input. Quote it for the shell, and put a name that contains an op
 |  n<5 with other text
 :  The row is bad, unless it fails another condition.
 |  ts<2024-06-01
-:  A date is midnight, so this includes all of May. An untyped column of dates compares days.
+:  A date is midnight, so this includes all of May. If the column has only dates and no *--type*, the days are compared.
 |  uri~_REGEX_, uri!~_REGEX_
 :  The cell is searched as by the application grep.
 
@@ -272,23 +290,30 @@ Conditions, periods, *min*, *max* and the sort option t read these times without
 |  1717143300, also with 3, 6 or 9 more digits
 :  It counts since 1970, and its length gives the unit from 1973 to 2286. 0 is the start of 1970.
 |  Two numbers
-:  They are compared as numbers, except by t.
-|  240531, CST, ET, Europe/Paris, or a following -10
+:  They are compared as plain numbers, whatever their units. Only the sort option t converts them.
+|  The date 240531, or the zone CST, ET or Europe/Paris
 :  The time is uncertain, so the row is bad.
 |  A date where a time of day is needed
 :  The row is bad.
-|  Several units, or only numbers like 2024053108
+|  A column that mixes units, such as seconds and milliseconds
 :  The job fails.
-|  Numbers after the times, of which only some can be zones, or all like +2
+|  Only numbers like 2024053108, which may be dates with an hour
+:  The job fails.
+|  A field such as -10 after a time, which may be a zone or an amount
+:  The row is bad.
+|  A field such as +2 after every time
+:  The job fails. Write a zone with two digits, as in +02.
+|  A number after each time, if only some of them can be zones
 :  The job fails.
 
-Where spaces divide the fields, a time continues in the next ones. In other tables, only a range such as day,time:t or
-hour:day..time joins columns.
+If spaces divide the fields, a time can span several of them, as in 2024-05-31 08:15:00 +0200. Name only its first
+field. In other tables, give the range of columns, as in *--sort-key day,time:t* or *--by hour:day..time*.
 
 ## Sort keys
 
-With the mappers sort and identity, *--sort-key* takes _NAME_[,_NAME_][:_OPTS_]. If a number is the name of another column,
-write 2,2r for the position or 2:r for the name.
+With the mappers sort and identity, *--sort-key* takes _NAME_[,_NAME_][:_OPTS_]. If the header has a column named 2
+in another position, the key 2 is ambiguous, and is refused. Write 2,2 for the second column, or 2:r to sort by the
+named one in reverse.
 
 Without options or with r alone, a column sorts by its *--type*. If it has none, a name sorts by value, as does a field of
 JSON Lines:
@@ -319,7 +344,8 @@ assumption:
 - A name that no column has exactly may differ in its letter case.
 - The header may be any of the first 1,000 lines, below comments or lines with fewer cells.
 
-The job fails if a file has two such readings. Records that reach the output whole get the separator of the first file.
+If the job cannot tell which separator or which header line is meant, it fails and shows both candidates. If files
+have different separators, the rows that the job copies to its output all get the separator of the first file.
 
 Without a column name, only blank lines and *sep=* may precede the header.
 
@@ -343,7 +369,9 @@ makes its row bad. Without it, an ambiguous number fails the job, even with *--s
 |  5% or $5
 :  It is 5 if every number of the column has that sign. Different signs fail the job.
 
-This doubt passes along a chain, and to the reader of a saved result through table\_numbers\_in\_doubt in \_counters.
+An ambiguous number stays ambiguous if a job merely copies it. A later job that reads it as a number then fails in
+the same way, whether it is in the same chain or reads the saved result. The counter table\_numbers\_in\_doubt marks
+such a result.
 
 # OUTPUT
 
@@ -354,7 +382,8 @@ cells and the header of the input. The lines of other programs are divided at TA
 TABs if it has one, and is otherwise a row of CSV.
 
 A cell that starts with =, +, - or @ and is no number gets an apostrophe in front, so that a spreadsheet shows it as
-text. In a chain, a later sort or filter reads the cells without it and adds it again. A command at the end of the chain gets it.
+text. In a chain, a later sort or filter ignores that apostrophe when it compares cells, and keeps it in its output.
+A shell command at the end of the chain gets the cells with the apostrophe.
 
 ## The account of rows
 
@@ -362,7 +391,7 @@ A job on a table reports what became of its rows: in its last line, in \_counter
 stage\_done. Retried tasks count once.
 
 table\_rows\_read
-	The rows of the input. It is the sum of the next six counters.
+	The rows of the input. It is the sum of all other counters that begin with table\_rows.
 
 table\_rows\_header, table\_rows\_blank, table\_rows\_filtered, table\_rows\_skipped
 	Headers with the lines above them and comments, blank rows that were ignored, and the rows that *--where* and *--skip-bad* left out.
