@@ -20,6 +20,7 @@
 #include "kv/status.h"
 #include "raft/log/hot/hot.h"
 #include "raft/log/stores/store_change.h"
+#include "raft/log/segment_size.h"
 #include "admin/client/address.h"
 #include "daemon/standby_service.h"
 #include "io/sha256.h"
@@ -228,7 +229,8 @@ static void open_and_serve(struct process *p, struct buf *why)
         return;
     }
     struct io_spared spared = p->args->keep_free;
-    spared.margin = MARGIN_SEGMENTS * (p->config.node.log.segment_bytes ? p->config.node.log.segment_bytes : 16 * MIB);
+    spared.margin =
+        MARGIN_SEGMENTS * (p->config.node.log.segment_bytes ? p->config.node.log.segment_bytes : LOG_SEGMENT_DEFAULT);
     if (!io_disk_spare(disk, spared)) {
         p->code = fail(EXIT_USAGE, "--keep-free leaves no space in the filesystem of %s; lower it", data);
         io_disk_close(disk);

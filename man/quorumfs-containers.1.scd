@@ -42,8 +42,9 @@ The Helm chart runs these commands in its pods; see guides/helm.md.
 *pod purge* _VOLUME_|all
 	Delete the files of a deleted claim now, or those of all deleted claims. Snapshots keep their data.
 
-*pod purge* /_DIR_
+*pod purge* /_DIR_ [*--force*]
 	Empty that directory after a restore into it has failed. It refuses a volume that has no unfinished restore.
+	If there is no volume in or around the directory, nothing shows that a restore has failed, so the command needs *--force*.
 
 ## provisioner
 

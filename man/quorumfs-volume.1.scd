@@ -36,10 +36,10 @@ See VOLUMES.md. All subcommands but *list* and *export* need the role admin. *--
 *volume release* _PATH_ [*--force*]
 	Take the volume from a silent holder. *--force* also accepts the files of an unfinished rollback or restore.
 
-*volume delete* _PATH_ [*--recursive* [*--yes*]]
+*volume delete* _PATH_ [*--recursive* [*--yes*] [*--force*]]
 	Remove an empty volume that has no snapshots of its own. With *--recursive*, also delete its files and snapshots.
 	The command then says what it will delete, and asks on the terminal unless *--yes* is given. It refuses a volume
-	that has a live holder, and can be repeated after an interruption.
+	that has a live holder, and without *--force* one that has locks. It can be repeated after an interruption.
 
 *volume rollback* _PATH_ _NAME_ [*--dry-run*] [*--force*] [*--no-undo*] [*--no-verify*]
 	Return a volume to a snapshot, as *undelete --replace --from* _NAME_ does. See SNAPSHOTS.md.

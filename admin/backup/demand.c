@@ -36,12 +36,26 @@ static void replace_file(struct backup__demand *d, struct slice path, uint64_t b
         omap_del(d->files, key);
 }
 
+static void count_file(struct backup__demand *d, struct slice path, bool may_be_replaced)
+{
+    const uint64_t hash = hash64(0, path.p, path.n);
+    if (!may_be_replaced)
+        d->final_files++;
+    else if (omap_count(d->names) < PATHS_MAX)
+        omap_put(d->names, slice_of(&hash, sizeof hash), slice_str(""));
+    d->peak_files = max_u64(d->peak_files, d->final_files + omap_count(d->names));
+}
+
 static void subtract_removals(struct backup__demand *d, struct backup__reader *reader)
 {
     backup__reader_run(reader, SIZE_MAX, &d->plain, &(uint64_t){0});
     const char *list = backup__text(&d->plain);
-    for (const char *entry = list; entry < list + d->plain.n; entry += strlen(entry) + 1)
+    for (const char *entry = list; entry < list + d->plain.n; entry += strlen(entry) + 1) {
+        if (!entry[0]) continue;
+        const uint64_t hash = hash64(0, entry + 1, strlen(entry + 1));
+        omap_del(d->names, slice_of(&hash, sizeof hash));
         if (entry[0] == REMOVED_FILE) replace_file(d, slice_str(entry + 1), 0);
+    }
 }
 
 static bool is_in_parity_volume(const struct backup__demand *d, struct slice path)
@@ -66,6 +80,8 @@ static void add_member(struct backup__demand *d, struct backup__reader *reader)
     }
     if (is_in_parity_volume(d, buf_slice(&member->path))) d->marked += bytes;
     const bool may_be_replaced = d->has_increments || !is_backup;
+    if (reader->job->restore.before_replacing && member->path.n && !member->hard_link)
+        count_file(d, buf_slice(&member->path), may_be_replaced);
     if (may_be_replaced && bytes < SMALL_BYTES && omap_count(d->files) >= PATHS_MAX) bytes = 0;
     if (may_be_replaced) replace_file(d, buf_slice(&member->path), bytes);
     d->bytes += bytes;
@@ -76,6 +92,7 @@ int backup__demand_add(struct backup__demand *d, struct backup_job *job, int fd)
 {
     struct backup__reader reader;
     if (!d->files) d->files = omap_new();
+    if (!d->names) d->names = omap_new();
     if (!d->parity_volumes) d->parity_volumes = omap_new();
     job->progress.verifying = true;
     backup__reader_open(&reader, job, fd);
@@ -93,7 +110,8 @@ void backup__demand_free(struct backup__demand *d)
 {
     omap_free(d->files);
     omap_free(d->parity_volumes);
-    d->files = d->parity_volumes = NULL;
+    omap_free(d->names);
+    d->files = d->parity_volumes = d->names = NULL;
     buf_free(&d->plain);
     buf_free(&d->stored);
     buf_free(&d->table);

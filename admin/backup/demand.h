@@ -15,10 +15,13 @@ struct backup__demand {
     struct backup__carried *carried; /* notes the members, and its volumes admit them; may be NULL */
 
     uint64_t bytes, peak;
+    uint64_t peak_files;         /* the most files and directories at a time; only for a restore that replaces */
     uint64_t marked;             /* the data in parity volumes, including files that are replaced later */
     bool had_compression;        /* the setting that the last archive records */
     struct omap *files;          /* from the hash of a path that may be replaced to its u64 bytes */
     struct omap *parity_volumes; /* the hashes of their paths */
+    struct omap *names;          /* the hashes of the paths that count toward peak_files */
+    uint64_t final_files;        /* further files, which nothing can replace */
     struct buf plain, stored, table;
 };
 

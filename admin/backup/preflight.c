@@ -4,6 +4,7 @@
  * space. A restore that needs only those margins therefore gets a warning instead of a refusal. */
 #include "admin/backup/preflight.h"
 
+#include <inttypes.h>
 #include <unistd.h>
 
 #include "admin/backup/coding.h"
@@ -11,18 +12,20 @@
 #include "admin/backup/demand.h"
 #include "base/format.h"
 #include "kv/proto/compression.h"
+#include "kv/proto/scan.h"
 #include "util/number.h"
 
 /* budget_df() holds back this fraction, four segments and the write-back credit. Segments have 16 MiB by default. */
 enum { HELD_FRACTION = 12, HELD_BYTES = 80 * MIB };
 enum { POLL_MS = 250, SETTLE_MS = 4000 };
+#define DAY_NS (UINT64_C(24) * 3600 * NS_PER_S)
 
 struct preflight {
     struct backup_job *job;
     const struct backup_input *inputs;
     size_t count;
     struct kv_statfs df;
-    uint64_t retained;      /* by snapshots, if the leader may delete any */
+    uint64_t retained;      /* by the snapshots that the leader may delete */
     uint64_t coding_gain;   /* what parity can add to the free space */
     uint64_t plain, packed; /* the data without and with compression; the second is measured only if it matters */
 };
@@ -92,27 +95,60 @@ static int ask_free_space(struct preflight *p, uint64_t dir)
     return err ? backup_fail(p->job, err, "cannot read the cluster's free space: %s", err_text(err)) : 0;
 }
 
-static bool may_have_scheduled(struct reader *page)
+/* Appends the u32 ids of the scheduled snapshots, without the one of kv/store/snapshots/last_day.h if `keeps_day`.
+ * Returns what all snapshots retain. */
+static uint64_t list_expirable(struct backup_job *job, bool keeps_day, struct buf *ids)
 {
-    unsigned count = 0;
-    for (struct fs_snapshot snapshot; kv_snapshot_next(page, &snapshot); count++)
-        if (snapshot.kind != KV_SNAPSHOT_MANUAL) return true;
-    return count == KV_SNAPSHOT_PAGE;
+    const int64_t yesterday = clock_wall(io_clock(job->loop)) - (int64_t)DAY_NS;
+    struct backup__request request = {0};
+    struct kv_snapshot_summary summary = {0};
+    struct fs_snapshot s = {0}, kept = {0};
+    for (unsigned count = KV_SNAPSHOT_PAGE; count == KV_SNAPSHOT_PAGE;) {
+        backup__start(job, &request, &(struct kv_op){.code = KV_SNAPSHOT_LIST, .off = s.id});
+        if (backup__finish(job, &request)) break;
+        struct reader in = reader_of(request.reply.data);
+        if (!kv_snapshot_summary_decode(&in, &summary)) break;
+        for (count = 0; kv_snapshot_next(&in, &s); count++) {
+            if (s.kind == KV_SNAPSHOT_MANUAL) continue;
+            const bool is_kept = keeps_day && (!kept.id || s.time <= yesterday);
+            const uint32_t id = is_kept ? kept.id : s.id;
+            if (id) put_u32(ids, id);
+            if (is_kept) kept = s;
+        }
+    }
+    buf_free(&request.data);
+    return summary.totals.retained;
 }
 
+/* Returns what the leader can free by deleting snapshots, or all that they retain if it cannot compute that now. */
 static uint64_t ask_retained(struct backup_job *job)
 {
     struct backup__request request = {0};
-    struct kv_snapshot_summary summary;
+    struct buf ids = {0};
     struct kv_reply policy;
-    if (backup__call(job, &(struct kv_op){.code = KV_WHEN_FULL_GET}, &policy) == 0 && policy.off == KV_WHEN_FULL_KEEP)
+    struct fs_du_item item;
+    if (backup__call(job, &(struct kv_op){.code = KV_WHEN_FULL_GET}, &policy) || policy.off == KV_WHEN_FULL_KEEP)
         return 0;
-    backup__start(job, &request, &(struct kv_op){.code = KV_SNAPSHOT_LIST});
-    int err = backup__finish(job, &request);
-    struct reader in = reader_of(request.reply.data);
-    bool may_expire = !err && kv_snapshot_summary_decode(&in, &summary) && may_have_scheduled(&in);
+    uint64_t retained = list_expirable(job, policy.off == KV_WHEN_FULL_KEEP_DAY, &ids);
+    if (!ids.n) return 0;
+    for (struct kv_op op = {.code = KV_SNAPSHOT_DRY_RUN, .data = buf_slice(&ids)}; !request.reply.off; op.off++) {
+        backup__start(job, &request, &op);
+        if (backup__finish(job, &request) || job->err) break;
+        for (struct reader in = reader_of(request.reply.data); kv_scan_item_next(&in, &item);)
+            if (item.kind == FS_DU_SNAPSHOTS) retained = item.amount.bytes;
+    }
     buf_free(&request.data);
-    return may_expire ? summary.totals.retained : 0;
+    buf_free(&ids);
+    return retained;
+}
+
+static int check_files(const struct preflight *p, uint64_t files)
+{
+    if (!p->df.limit.files || files <= p->df.limit.files) return 0;
+    return backup_fail(p->job, -EDQUOT,
+                       "nothing was restored, because the archive has %" PRIu64 " files and directories, and the "
+                       "volume's limit is %" PRIu64 "; raise it with `quorumfs volume set --files`",
+                       files, p->df.limit.files);
 }
 
 static int check_volume(const struct preflight *p)
@@ -185,7 +221,7 @@ bool backup__preflight(struct backup_job *job, const struct backup_input *inputs
     if (count == 1 && position_of(inputs[0].fd) < 0) return false;
     const struct backup__demand demand = read_inputs(&p, false, carried);
     p.plain = p.packed = demand.peak;
-    if (job->err || ask_free_space(&p, dir) || check_volume(&p)) return true;
+    if (job->err || ask_free_space(&p, dir) || check_volume(&p) || check_files(&p, demand.peak_files)) return true;
     if (p.plain > p.df.avail) {
         p.retained = ask_retained(job);
         if (demand.marked && !job->files_only && !job->restore.before_replacing) backup__offer_parity(job);

@@ -148,6 +148,11 @@ int backup_delete_volume(struct backup_job *job, uint64_t volume, const char *pa
     struct kv_reply parent, found;
     const struct kv_op up = {.code = KV_LOOKUP, .ino = volume, .name = slice_str("..")};
     if (backup__hold(job, volume, path) || judge(job, backup__call(job, &up, &parent), path)) return job->err;
+    if (parent.attr.flags & FS_FLAGS_PROTECTING)
+        return backup_fail(job, -EPERM,
+                           "nothing was deleted, because the directory above " PATH_FORMAT
+                           " is immutable or append-only; `chattr -ia` ends that",
+                           path);
     const struct kv_op down = {.code = KV_LOOKUP, .ino = parent.attr.ino, .name = kv_path_last(&above)};
     if (backup__call(job, &down, &found) || found.attr.ino != volume)
         return backup_fail(job, -ENOENT, PATH_FORMAT " has just been renamed, and nothing was deleted", path);

@@ -17,6 +17,7 @@
 #include "admin/recover/export.h"
 #include "daemon/pod/pod.h"
 #include "kv/path.h"
+#include "util/path.h"
 #include "util/text.h"
 
 enum { DEFAULT_TIMEOUT_MS = 30 * 1000, DEFAULT_STALL_MS = 10 * 60 * 1000 };
@@ -221,9 +222,10 @@ static void start_job(struct command *c, const char *verb)
 static int report_failure(const struct command *c)
 {
     int code = c->replacing && c->replacing->refusal ? c->replacing->refusal : catalog_job_failed(&c->job, &c->client);
-    if (c->replaces) return c->job.changed ? fail(code, "the restore is incomplete; repeat it, or undo it") : code;
+    if (c->replaces && c->job.changed)
+        return fail(code, "the restore is incomplete; repeat it%s", c->replacing->undo.before ? ", or undo it" : "");
     if (c->job.changed && getenv("KUBERNETES_SERVICE_HOST") && access(POD_TLS, F_OK) == 0)
-        return fail(code, "the restore is incomplete; run `quorumfs pod purge %s` before you retry",
+        return fail(code, "the restore is incomplete; run `quorumfs pod purge %s --force` before you retry",
                     text_word(c->dir[0] ? c->dir : "/").text);
     return c->job.changed ? fail(code,
                                  "the restore is incomplete; empty '%s' in the cluster before you retry, and use "
@@ -398,6 +400,20 @@ static int run_reading(struct command *c, const struct backup_input *inputs)
     return finish_job(c);
 }
 
+/* Without a snapshot, an interruption would leave neither the files nor the archive. */
+static int refuse_archive_inside(struct command *c, const struct backup_input *input)
+{
+    char link[sizeof "/proc/self/fd/2147483647"], local[PATH_MAX], path[PATH_MAX], live[PATH_MAX];
+    char snapshot[FS_NAME_MAX + 1];
+    snprintf(link, sizeof link, "/proc/self/fd/%d", input->fd);
+    int code = realpath(link, local) ? scope_locate(&c->scope, local, path) : SCOPE_ELSEWHERE;
+    if (!code) code = scope_split_snapshot(&c->scope, path, snapshot, live);
+    if (code) return code == SCOPE_ELSEWHERE ? 0 : code;
+    if (snapshot[0] || !c->path[0] || !path_is_within(path, c->path)) return 0;
+    return fail(EXIT_FAILED, "--no-undo would delete the archive %s before it is restored; move it out of the volume",
+                text_show(slice_str(path)).text);
+}
+
 static int run_replacing(struct command *c, const struct backup_input *inputs)
 {
     struct resolver resolver = {.scope = &c->scope, .client = &c->client, .job = &c->job};
@@ -411,6 +427,12 @@ static int run_replacing(struct command *c, const struct backup_input *inputs)
                                       .count = 1,
                                       .resolver = &resolver};
     struct replacing replacing = {.rollback = &rollback};
+    for (int i = 0; c->no_undo && i < c->parsed.count; i++) {
+        const int refusal = refuse_archive_inside(c, &inputs[i]);
+        if (!refusal) continue;
+        cli_client_close(&c->client);
+        return refusal;
+    }
     cluster_path_normalize(c->path, volume.target); /* The restore refuses an invalid path. */
     memcpy(volume.path, volume.target, sizeof volume.path);
     c->job.restore.before_replacing = save_volume;

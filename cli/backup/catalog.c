@@ -292,11 +292,6 @@ int catalog_create_in(struct cli_client *client, uint64_t timeout_ms, uint64_t v
     return err;
 }
 
-int catalog_create(struct cli_client *client, uint64_t timeout_ms, const char *name, struct kv_reply *reply)
-{
-    return catalog_create_in(client, timeout_ms, 0, name, reply);
-}
-
 int catalog_create_in_failed(int err, uint64_t volume, const char *name)
 {
     if (err == -EEXIST) return fail(EXIT_FAILED, "a snapshot named '%s' exists already; choose another name", name);
@@ -304,8 +299,6 @@ int catalog_create_in_failed(int err, uint64_t volume, const char *name)
         return fail(EXIT_FAILED, "the limit is %u manual snapshots; delete one first", KV_SNAPSHOTS_PER_KIND);
     return catalog_failed_in(err, volume, "create a snapshot");
 }
-
-int catalog_create_failed(int err, const char *name) { return catalog_create_in_failed(err, 0, name); }
 
 int catalog_delete(struct cli_client *client, uint64_t timeout_ms, const struct fs_snapshot *snapshot)
 {

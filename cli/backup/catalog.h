@@ -36,10 +36,8 @@ int catalog_resolve(const struct catalog *catalog, struct cli_client *client, ui
 const struct fs_snapshot *catalog_by_id(const struct catalog *catalog, uint32_t id);
 void catalog_free(struct catalog *catalog);
 
-/* Takes a manual snapshot; `name` may be empty. Returns 0 or an error, which catalog_create_failed() explains. */
-int catalog_create(struct cli_client *client, uint64_t timeout_ms, const char *name, struct kv_reply *reply);
-int catalog_create_failed(int err, const char *name);
-/* The same for a snapshot of a volume, or of the cluster if `volume` is 0. */
+/* Takes a manual snapshot of a volume, or of the cluster if `volume` is 0; `name` may be empty. Returns 0 or an error.
+ */
 int catalog_create_in(struct cli_client *client, uint64_t timeout_ms, uint64_t volume, const char *name,
                       struct kv_reply *reply);
 int catalog_create_in_failed(int err, uint64_t volume, const char *name);

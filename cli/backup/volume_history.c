@@ -8,6 +8,7 @@
 #include "admin/client/words.h"
 #include "admin/hold/hold.h"
 #include "base/format.h"
+#include "cli/backup/in_use.h"
 #include "cli/backup/rollback.h"
 #include "cli/backup/undelete_text.h"
 #include "cli/kv.h"
@@ -209,8 +210,23 @@ static int examine_volume(const struct history_request *q, struct fs_volume *vol
     volume_snapshots_free(&own);
     buf_free(&bytes);
     if (!err) return 0;
-    return fail(err == -ETIMEDOUT ? EXIT_UNREACHABLE : EXIT_FAILED, "cannot delete %s: %s", q->path,
+    return fail(err == -ETIMEDOUT ? EXIT_UNREACHABLE : EXIT_FAILED, "cannot delete %s: %s", q->path[0] ? q->path : "/",
                 volumes_explain(err));
+}
+
+/* A database in a shared volume has no hold, and only its locks show that it runs. */
+static int refuse_locked(const struct history_request *q, struct backup_job *job)
+{
+    struct cli_client *client = &q->volumes->client;
+    struct buf files = {0};
+    int holders = in_use_suspect(client, job, q->path);
+    if (holders > 0 && !backup_replace_files(job, q->path, &files))
+        holders = in_use_report(client, job->timeout_ms, &files, "");
+    buf_free(&files);
+    if (job->err) return catalog_job_failed(job, client);
+    if (!holders) holders = in_use_report_keys(client, job->timeout_ms, q->path, "");
+    if (holders <= 0) return holders ? catalog_failed(holders, "list the locks") : 0;
+    return fail(EXIT_FAILED, "nothing was deleted, because programs still use the volume; stop them, or add --force");
 }
 
 /* The caller frees the result. */
@@ -237,7 +253,8 @@ int volume_delete_recursively(const struct history_request *q)
         .loop = client->loop, .kv = client->kv, .timeout_ms = q->volumes->timeout_ms, .advice = advice};
     job.holds = holds_new(job.loop, job.kv, job.timeout_ms);
     catalog_job_interruptible(&job);
-    if (backup_delete_volume(&job, volume.id, q->path)) code = catalog_job_failed(&job, client);
+    if (!q->force) code = refuse_locked(q, &job);
+    if (!code && backup_delete_volume(&job, volume.id, q->path)) code = catalog_job_failed(&job, client);
     if (code && job.changed) fail(code, "%s is unfinished: %s", q->path, advice);
     holds_free(job.holds);
     free(advice);

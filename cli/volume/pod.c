@@ -40,6 +40,8 @@ static const struct option_row options[] = {
     {"--kubelet DIR", OPTION_CALL, FIELD(kubelet), "the kubelet's directory (default /var/lib/kubelet)",
      .call = take_directory, .verbs = "agent"},
     {"--cache SIZE", OPTION_SIZE, FIELD(cache_bytes), "the cache memory of each mount (default 16M)", .verbs = "agent"},
+    {"--force", OPTION_ON, FIELD(force), "also empty a /DIR that has no unfinished volume in or around it",
+     .verbs = "purge"},
     {0},
 };
 
@@ -50,7 +52,7 @@ static const struct command_line command_line = {
              "       quorumfs pod ready\n"
              "       quorumfs pod control --namespace NAME [OPTIONS]\n"
              "       quorumfs pod agent --node NAME --state DIR [OPTIONS]\n"
-             "       quorumfs pod purge VOLUME|all|/DIR\n"
+             "       quorumfs pod purge VOLUME|all|/DIR [--force]\n"
              "\n"
              "The Helm chart runs these commands in its pods.\n"
              "\n"
@@ -84,10 +86,12 @@ int cmd_pod(int argc, char **argv)
     const bool is_path = operand[0] == '/' && cluster_path_normalize(operand, directory);
     if (purges && !is_path && !driver_name_is_valid(operand))
         return usage_error("pod", "purge needs the name of a volume, such as pvc-UID, the word all, or a /DIR");
+    if (config.force && !is_path) return usage_error("pod", "--force needs a /DIR");
     if (!purges && parsed.count) return usage_error("pod", "only purge takes a name");
     if (!getenv("KUBERNETES_SERVICE_HOST"))
         return usage_error("pod", "this command runs only in a pod of the Helm chart; see CONTAINERS.md");
     if (purges)
-        return is_path ? leftovers_undo_restore(directory) : pod_purge(strcmp(operand, "all") == 0 ? "" : operand);
+        return is_path ? leftovers_undo_restore(directory, config.force)
+                       : pod_purge(strcmp(operand, "all") == 0 ? "" : operand);
     return verbs[parsed.verb](&config);
 }

@@ -19,6 +19,7 @@ struct undoing {
     struct holds *holds;
     const char *directory; /* "/" for the root */
     struct buf entries;
+    bool has_failed_restore; /* A volume or the user says so. */
 };
 
 static void open_member(struct volumes *v, struct cluster *cluster, const char *name)
@@ -58,7 +59,8 @@ static int claim_volume(struct undoing *u, const char *path, const struct fs_vol
     if (has_path && !is_inside && !path_is_within(u->directory, path)) return 0;
     if (is_inside && volume->unfinished && holds_take(u->holds, volume->id))
         return fail(EXIT_FAILED, "nothing was deleted: %s", holds_why(u->holds));
-    if (is_left_by_restore(u, volume)) return 0;
+    u->has_failed_restore = is_left_by_restore(u, volume);
+    if (u->has_failed_restore) return 0;
     return fail(EXIT_FAILED, "nothing was deleted, because the volume %s has no unfinished restore into %s",
                 text_show(slice_str(path)).text, text_show(slice_str(u->directory)).text);
 }
@@ -89,10 +91,10 @@ static int for_volumes(struct undoing *u, int (*visit)(struct undoing *, const c
     return code;
 }
 
-int leftovers_undo_restore(const char *directory)
+int leftovers_undo_restore(const char *directory, bool force)
 {
     struct cluster cluster;
-    struct undoing u = {.directory = directory[0] ? directory : "/"};
+    struct undoing u = {.directory = directory[0] ? directory : "/", .has_failed_restore = force};
     uint64_t ino = 0;
     const struct hold_name name = hold_name("pod purge");
     open_member(&u.volumes, &cluster, name.text);
@@ -100,6 +102,11 @@ int leftovers_undo_restore(const char *directory)
     int code = report(u.directory, volumes_walk(&u.volumes, slice_str(directory), false, &ino));
     if (!code) code = report(u.directory, volumes_fetch(&u.volumes, &u.entries));
     if (!code) code = for_volumes(&u, claim_volume);
+    if (!code && !u.has_failed_restore)
+        code = fail(EXIT_FAILED,
+                    "nothing was deleted, because no volume shows that a restore into %s has failed; "
+                    "--force deletes all files and keys there",
+                    text_show(slice_str(u.directory)).text);
     if (!code) code = for_volumes(&u, delete_volume);
     if (!code) code = report(u.directory, empty(&u, ino));
     holds_free(u.holds);

@@ -34,6 +34,7 @@ struct pod_config {
     uint64_t cache_bytes;             /* of each mount */
     uint64_t keep_deleted_ms;         /* UINT64_MAX: for ever */
     uint32_t hourly, daily, weekly;   /* how many scheduled snapshots are kept, or POD_UNSET */
+    bool force;                       /* of `pod purge` */
 };
 
 int pod_setup(const struct pod_config *config);

@@ -13,6 +13,7 @@
 #include "raft/core/thinning.h"
 #include "raft/log/damage/redundancy.h"
 #include "raft/log/stores/store_change.h"
+#include "raft/log/segment_size.h"
 
 static struct raft_event event(struct node *n, enum raft_event_kind kind)
 {
@@ -509,7 +510,7 @@ static void set_defaults(struct node_config *c)
     if (!c->scrub.interval_s) c->scrub.interval_s = 7 * 24 * 3600;
     if (!c->scrub.rate) c->scrub.rate = 32 * MIB;
     if (!c->log.tight_bytes) c->log.tight_bytes = LOG_ENTRY_MAX;
-    if (!c->log.segment_bytes) c->log.segment_bytes = 16 * MIB;
+    if (!c->log.segment_bytes) c->log.segment_bytes = LOG_SEGMENT_DEFAULT;
     if (!c->log.spare_segments) c->log.spare_segments = 2;
     c->log.cushion_segments = c->inflight_bytes > c->log.segment_bytes ? 2 : 1;
     if (!c->log.cache_bytes) c->log.cache_bytes = NODE_LOG_CACHE_BYTES;

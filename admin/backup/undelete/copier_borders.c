@@ -60,25 +60,42 @@ static void fail_at(struct backup_job *job, int err, struct slice shown)
     buf_free(&path);
 }
 
+enum { READS_MAX = 4 };
+
+struct byte_copy {
+    struct backup__copier *copier;
+    struct backup__inode *file;
+    struct slice shown;
+    struct backup__request reads[READS_MAX];
+    size_t started, finished;
+};
+
+static void finish_read(struct byte_copy *b)
+{
+    struct backup_job *job = b->copier->job;
+    struct backup__request *read = &b->reads[b->finished++ % READS_MAX];
+    backup__pipeline_gather(&b->copier->pipeline);
+    const int err = backup__finish(job, read);
+    if (job->err) return;
+    if (err < 0 || read->reply.data.n != read->call.op.len) return fail_at(job, err < 0 ? err : -EIO, b->shown);
+    backup__inode_change(b->file,
+                         &(struct kv_op){.code = KV_WRITE, .off = read->call.op.off, .data = read->reply.data});
+}
+
 void backup__copier_copy_bytes(struct backup__copier *c, const struct backup__member *member,
                                struct backup__inode *file, struct slice shown)
 {
-    struct backup__request request = {0};
+    struct byte_copy b = {.copier = c, .file = file, .shown = shown};
     const struct kv_file_range *ranges = (const void *)member->ranges.p;
     struct kv_op read = {.code = KV_READ, .ino = member->attr.ino | fs_snapshot_tag(c->job->snapshot->id)};
     for (size_t i = 0; i < member->ranges.n / sizeof *ranges; i++) {
         const uint64_t end = ranges[i].off + ranges[i].len;
         for (read.off = ranges[i].off; read.off < end && !c->job->err; read.off += read.len) {
             read.len = min_u64(end - read.off, RESTORE_WRITE_BYTES);
-            backup__pipeline_gather(&c->pipeline);
-            backup__start(c->job, &request, &read);
-            const int err = backup__finish(c->job, &request);
-            if (err < 0 || request.reply.data.n != read.len)
-                fail_at(c->job, err < 0 ? err : -EIO, shown);
-            else
-                backup__inode_change(file,
-                                     &(struct kv_op){.code = KV_WRITE, .off = read.off, .data = request.reply.data});
+            backup__start(c->job, &b.reads[b.started++ % READS_MAX], &read);
+            if (b.started - b.finished == READS_MAX) finish_read(&b);
         }
     }
-    buf_free(&request.data);
+    while (b.finished < b.started) finish_read(&b);
+    for (size_t i = 0; i < READS_MAX; i++) buf_free(&b.reads[i].data);
 }

@@ -1,10 +1,13 @@
 /* standby_transfer.c - the imports of a standby. See standby.h.
  *
  * The source decides only what new snapshots contain. Their names, times and deletion follow the standby's clock. */
+#include "fs/data/parity_mark.h"
 #include "kv/proto/compression.h"
+#include "kv/proto/volume_changes.h"
 #include "kv/store/cluster/eras.h"
 #include "kv/store/snapshots/named.h"
 #include "kv/store/snapshots/volume_snapshots.h"
+#include "kv/store/space/copies.h"
 #include "kv/store/standbys/standby.h"
 
 /* After a drill, the snapshots that the promotion has kept return to their schedule this much later. */
@@ -148,6 +151,16 @@ static uint64_t plain_bytes(const struct kv_op *op)
     return bytes;
 }
 
+/* A volume with parity turns parity on when it arrives, as it does when it is created or restored. */
+static void offer_parity(struct kv__store *st, const struct kv_op *op)
+{
+    const struct kv_op offer = kv_op_parity_by_default();
+    struct fs_record record;
+    if (kv__copies_load(st->map).parity.on) return;
+    for (struct reader in = reader_of(op->name2); fs_record_next(&in, &record);)
+        if (fs_volume_has_parity(&st->fs, record.ino)) return (void)kv__parity_exec(st->map, &offer, st->level);
+}
+
 static int import(struct kv__store *st, struct kv_site_state *state, const struct kv_op *op, struct fs_loc loc)
 {
     struct reader in = reader_of(op->name);
@@ -163,6 +176,7 @@ static int import(struct kv__store *st, struct kv_site_state *state, const struc
                              &(struct fs_import){start_of(state), op->name2, op->data, loc, .left_holes = &left_holes});
     if (left_holes) kv__site_put(st, KV__SITE_HOLES, 0, slice_str("1"));
     if (!err && st->level >= LEVEL_0_7) review_import(st, state, op);
+    if (!err && st->level >= LEVEL_0_14) offer_parity(st, op);
     return err;
 }
 

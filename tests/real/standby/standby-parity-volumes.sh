@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # limit: 900
-# A standby codes the films of a parity volume once it has its own `parity on --volumes`. Each of its machines alone has
-# all documents, also one that was a film.
+# A standby codes the films of a parity volume without a command of its own. Each of its machines alone has all
+# documents, also one that was a film.
 # shellcheck source=tests/real/lib/pairs.sh
 . "$TOP/tests/real/lib/pairs.sh"
 has_coded() {
@@ -23,7 +23,7 @@ C=$WORK/vault
 healthy
 copy home vault
 expect 0 "/films  \(parity\)" on vault volume list
-expect 0 "^parity: off$" on vault parity
+expect 0 "^parity: on for volumes" on vault parity
 on vault parity on --volumes --after 0s
 until_ok 90 has_coded 16
 

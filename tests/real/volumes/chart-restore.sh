@@ -51,4 +51,15 @@ until_ok 90 test -e secrets/pvc-db
 rm secrets/pvc-db # The second pass follows the controller's settings.
 until_ok 90 test -e secrets/pvc-db
 refute has_schedule
+
+say "a directory without volumes shows no sign of a restore, so only the advised command empties it"
+head -c 75000 /dev/urandom >large
+echo small >small
+tar -cf plain.tar small large
+remedy=$(head -c -60000 plain.tar | q restore --to /plain - 2>&1) || true
+q kv put plain/key precious
+expect 1 'nothing was deleted' q pod purge /plain
+expect 0 '^precious$' q kv get plain/key
+follow 'pod purge'
+q restore --to /plain plain.tar
 stop_pod

@@ -1149,7 +1149,7 @@ static void an_archive_that_omits_a_volume_does_not_replace_it(void **state)
 
 /* ---- the border of parity ---- */
 
-enum { HOLE_BYTES = 3 * MIB };
+enum { HOLE_BYTES = 3 * MIB, PIECES = 10 }; /* There are more pieces than reads in flight. */
 
 static void assert_filled(const char *path, uint64_t off, char byte)
 {
@@ -1170,6 +1170,11 @@ static void a_file_that_crosses_the_border_gets_its_bytes(void **state)
     memset(data, 'z', sizeof data);
     change((struct kv_op){.code = KV_WRITE, .ino = file, .off = HOLE_BYTES, .data = slice_of(data, sizeof data)});
     change((struct kv_op){.code = KV_SETATTR, .ino = file, .flags = FS_SET_SIZE, .len = 2 * (uint64_t)HOLE_BYTES});
+    const uint64_t scattered = make_file(ino_of("directory"), "scattered");
+    for (uint64_t i = 0; i < PIECES; i++) {
+        memset(data, 'a' + (int)i, sizeof data);
+        change((struct kv_op){.code = KV_WRITE, .ino = scattered, .off = i * MIB, .data = slice_of(data, sizeof data)});
+    }
     const struct fs_snapshot snapshot = take_snapshot();
     undelete_to(&snapshot, "/above/t", "/t", NULL);
     assert_filled("t/sub/second", 0, 'l');
@@ -1179,6 +1184,7 @@ static void a_file_that_crosses_the_border_gets_its_bytes(void **state)
     undelete_to(&snapshot, "/directory", "/above/d", NULL);
     assert_filled("above/d/file", 0, 'f');
     assert_filled("above/d/file", HOLE_BYTES, 'z');
+    for (uint64_t i = 0; i < PIECES; i++) assert_filled("above/d/scattered", i * MIB, (char)('a' + i));
     assert_int_equal(fs_walk(store(), slice_str("above/d/file"), &attr), 0);
     assert_int_equal(attr.size, 2 * HOLE_BYTES);
     assert_in_range(attr.blocks, 1, 16);
