@@ -13,6 +13,8 @@
 #define LOCAL_COPY_MAX   ((uint64_t)256 * KIB) /* Larger copies share extents in the store, at the price of a commit. */
 #define LOCAL_UNLINK_MAX ((uint64_t)8 * MIB)   /* The removal of a larger file shows at once in df on other mounts. */
 
+enum { SEARCH_COST_MAX = 4096, SEARCH_DIRECTORY_COST = 16 }; /* of a search for volumes, in which a file costs 1 */
+
 /* Returns an empty name, which leads to no inode, if the replica's entry may be outdated. */
 static struct slice if_current(const struct cache *c, uint64_t ino, struct slice name)
 {
@@ -278,6 +280,24 @@ static bool breaks_passage(const struct footprint *f)
     return false;
 }
 
+struct volume_search {
+    const struct cache *cache;
+    unsigned cost;
+};
+
+/* Returns whether the leases prove that an entry neither is nor contains a volume. */
+static bool lacks_volumes(void *search, struct slice name, const struct fs_attr *attr)
+{
+    struct volume_search *s = search;
+    const struct cache *c = s->cache;
+    s->cost += S_ISDIR(attr->mode) ? SEARCH_DIRECTORY_COST : 1;
+    if (s->cost > SEARCH_COST_MAX) return false;
+    if (!S_ISDIR(attr->mode)) return true;
+    const struct entry *e = cache__find(c, attr->ino);
+    if (!e || e->level < KV_LEASE_SHARED || !is_settled(c, e) || fs_volume_of(c->fs, attr->ino)) return false;
+    return attr->nlink == 2 || fs_readdir(c->fs, attr->ino, slice_str(""), lacks_volumes, s) == 1;
+}
+
 /* Only the store knows whether somebody holds a volume below a directory. */
 static bool may_move_volume(const struct footprint *f, const struct kv_op *op)
 {
@@ -285,7 +305,8 @@ static bool may_move_volume(const struct footprint *f, const struct kv_op *op)
     for (unsigned i = 0; op->code == KV_RENAME && i < f->n; i++) {
         const uint64_t ino = f->entry[i]->ino;
         if (f->access[i] == KV_ACCESS_MOVE && fs_getattr(f->cache->fs, ino, &attr) == 0 && S_ISDIR(attr.mode) &&
-            attr.nlink > 2 && !fs_volume_of(f->cache->fs, ino) && !cache__stream_creates(f->cache, ino))
+            attr.nlink > 2 && !fs_volume_of(f->cache->fs, ino) &&
+            !lacks_volumes(&(struct volume_search){.cache = f->cache}, slice_str(""), &attr))
             return true;
     }
     return false;
