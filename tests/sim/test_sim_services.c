@@ -568,6 +568,27 @@ static void test_held_volume_keeps_its_path(void **state)
     finish();
 }
 
+static void test_stop_outlasts_a_swap_of_volumes(void **state)
+{
+    start(10);
+    const struct slice db = slice_str("db");
+    assert_int_equal(tool((struct kv_op){.code = KV_LOOKUP, .ino = FS_ROOT_INO, .name = slice_str("apps")}), 0);
+    const uint64_t apps = w.reply.attr.ino;
+    assert_int_equal(order(KV_SERVICE_STOP, NULL), 0);
+    run_for(3000);
+    assert_int_equal(
+        tool((struct kv_op){.code = KV_RENAME, .ino = apps, .name = db, .ino2 = apps, .name2 = slice_str("old")}), 0);
+    assert_int_equal(tool((struct kv_op){.code = KV_VOLUME_CREATE, .ino = apps, .name = db}), 0);
+    const uint64_t former = w.volume;
+    w.volume = w.reply.attr.ino;
+    run_for(15000);
+    expect_state(KV_SERVICE_STOPPED, MACHINES);
+    assert_int_equal(tool((struct kv_op){.code = KV_SERVICE_ORDER, .ino = former, .mode = KV_SERVICE_START}), -ESRCH);
+    assert_int_equal(order(KV_SERVICE_START, NULL), 0);
+    await_service(NULL, 10000);
+    finish();
+}
+
 static int report(struct kv_service_machine machine)
 {
     struct buf data = {0};
@@ -612,6 +633,7 @@ int main(void)
         cmocka_unit_test(test_hopeless_service_is_down_and_does_not_spin),
         cmocka_unit_test(test_idle_service_only_keeps_its_sessions),
         cmocka_unit_test(test_held_volume_keeps_its_path),
+        cmocka_unit_test(test_stop_outlasts_a_swap_of_volumes),
         cmocka_unit_test(test_bad_reports_change_nothing),
         cmocka_unit_test(test_one_machine_answers_under_faults),
     };

@@ -77,7 +77,25 @@ static void insert_by_host(struct kv_service *service, const struct kv_service_m
     service->machines[at] = *machine;
 }
 
-static int report(const struct kv__store *st, struct kv_service *service, const struct kv_op *op)
+/* A machine follows a path. If another volume has got that path, the machine leaves its former record. Returns
+ * whether the service was stopped there. */
+static bool leave_former_volume(struct kv__store *st, uint64_t machine)
+{
+    for (struct fs_volume volume = {0}; fs_volume_next(&st->fs, volume.id, &volume);) {
+        struct kv_service former = load(st, volume.id);
+        const struct kv_service_machine *m = kv_service_find(&former, machine);
+        if (!m || kv_machine_is_active(m) || m->session > st->cur.id) continue;
+        if (former.preferred == machine) former.preferred = 0;
+        former.count--;
+        for (size_t i = (size_t)(m - former.machines); i < former.count; i++)
+            former.machines[i] = former.machines[i + 1];
+        save(st, &former);
+        return former.is_stopped;
+    }
+    return false;
+}
+
+static int report(struct kv__store *st, struct kv_service *service, const struct kv_op *op)
 {
     struct kv_service_machine sender, before = {0};
     if (!kv_service_machine_decode(op->data, &sender) || !op->name.n || op->name.n > KV_SERVICE_TEXT_MAX)
@@ -87,6 +105,11 @@ static int report(const struct kv__store *st, struct kv_service *service, const 
     if (sender.holder && sender.holder != kv__exclusive_holder(st, service->volume)) return -ESTALE;
     if (before.session > st->cur.id) return -ESTALE;
 
+    if (!before.id && service->count < KV_SERVICE_MACHINES_MAX) {
+        const bool was_stopped = leave_former_volume(st, sender.id);
+        *service = load(st, service->volume); /* The map has changed. */
+        if (!service->count) service->is_stopped = was_stopped;
+    }
     sender.session = st->cur.id;
     if (!sender.reason.n) sender.reason = before.reason;
     const bool starts = sender.holder && sender.holder != before.holder;
