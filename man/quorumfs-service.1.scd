@@ -25,6 +25,9 @@ A service is a set of systemd units that run on whichever machine has their volu
 	into it. The command returns when the service runs on some machine, and does not wait after *service stop*. You can
 	repeat it, and an omitted option then keeps its value.
 
+	The command refuses a _NAME_ that belongs to another volume, and a volume whose service has another name. Name a
+	socket or timer together with the unit that it starts.
+
 *--mountpoint* _DIR_
 	Where the units keep their data. The default is /srv/_NAME_. The option is required if a unit names a directory
 	in /var/lib.

@@ -12,6 +12,7 @@
 #include "util/file.h"
 #include "util/listing.h"
 #include "util/subprocess.h"
+#include "util/text.h"
 
 enum { MARK_MODE = 0600, POLL_MS = 50 };
 
@@ -40,28 +41,70 @@ static int clear_but_mark(const char *directory)
     return err ? err : files.err;
 }
 
-/* The mark keeps the service from starting on half a copy, and lets a repeated command begin again. */
+/* A container may have another file with the same path. */
+static bool writes_below(int descriptors, const char *link, const char *directory)
+{
+    char path[PATH_MAX] = "";
+    struct stat opened, named;
+    if (readlinkat(descriptors, link, path, sizeof path - 1) < 0 || path[0] != '/') return false;
+    return kv_path_contains(slice_str(directory), slice_str(path)) &&
+           fstatat(descriptors, link, &opened, AT_SYMLINK_NOFOLLOW) == 0 && (opened.st_mode & S_IWUSR) &&
+           fstatat(descriptors, link, &opened, 0) == 0 && stat(path, &named) == 0 && opened.st_dev == named.st_dev &&
+           opened.st_ino == named.st_ino;
+}
+
+/* Whatever such a process writes after the copy would be hidden. */
+static int refuse_writers(const char *directory)
+{
+    LISTING(processes, "/proc");
+    for (pid_t pid; (pid = listing_next_number(&processes));) {
+        char path[sizeof "/proc/2147483647/fd"];
+        snprintf(path, sizeof path, "/proc/%u/fd", (unsigned)pid);
+        LISTING(files, path);
+        while (listing_next(&files))
+            if (writes_below(files.fd, files.name, directory))
+                return fail(EXIT_FAILED, "process %d still writes to a file in %s; stop it", (int)pid, directory);
+    }
+    return EXIT_OK;
+}
+
+/* The mark keeps the service from starting on half a copy, and lets a repeated command begin again. Other users must
+ * not read the copy before cp has given it the mode of the original. */
+static int copy_marked(const struct fill *fill, const char *mount, const char *mark, const char *host)
+{
+    char *source = str_printf("%s/.", fill->point);
+    const char *const copy[] = {"cp", "--archive", "--", source, mount, NULL};
+    notice("copying %s into the volume %s", fill->point, fill->volume);
+    const int fd = open(mark, O_WRONLY | O_CREAT | O_CLOEXEC, MARK_MODE);
+    const bool is_marked = fd >= 0 && file_write_all(fd, host, strlen(host)) == 0 && file_sync(fd) == 0;
+    const bool is_copied = is_marked && chmod(mount, S_IRWXU) == 0 && clear_but_mark(mount) == 0 &&
+                           subprocess_run(copy, STDERR_FILENO) == 0 && syncfs(fd) == 0 && unlink(mark) == 0 &&
+                           file_sync_directory(mount) == 0;
+    if (fd >= 0) close(fd);
+    free(source);
+    return is_copied ? EXIT_OK : fail(EXIT_FAILED, "cannot copy %s into the volume", fill->point);
+}
+
+/* The mark names the machine that has the data, because another one would replace that with its own files. */
 static int copy_files(const struct fill *fill, const char *mount)
 {
-    char *mark = str_printf("%s/" SERVICE_FILLING_MARK, mount), *source = str_printf("%s/.", fill->point);
-    const char *const copy[] = {"cp", "--archive", "--", source, mount, NULL};
+    char host[HOST_NAME_MAX + 1] = "";
+    char *mark = str_printf("%s/" SERVICE_FILLING_MARK, mount), *copier = file_first_line(mark);
     int code = EXIT_OK;
-    if (access(mark, F_OK) == 0 || !has_files(mount)) {
-        notice("copying %s into the volume %s", fill->point, fill->volume);
-        const int fd = open(mark, O_WRONLY | O_CREAT | O_CLOEXEC, MARK_MODE);
-        const bool is_copied = fd >= 0 && clear_but_mark(mount) == 0 && subprocess_run(copy, STDERR_FILENO) == 0 &&
-                               syncfs(fd) == 0 && unlink(mark) == 0 && file_sync_directory(mount) == 0;
-        if (fd >= 0) close(fd);
-        if (!is_copied)
-            code = fail(EXIT_FAILED,
-                        "cannot copy %s into the volume; its units are stopped, so correct the cause and "
-                        "repeat this command",
-                        fill->point);
+    gethostname(host, HOST_NAME_MAX);
+    if (copier && copier[0] && strcmp(copier, host) != 0) {
+        code = fail(EXIT_FAILED,
+                    "%s has not finished copying its files; first repeat the command there, or delete everything in "
+                    "the volume %s to use the files of this machine",
+                    text_show(slice_str(copier)).text, fill->volume);
+    } else if (access(mark, F_OK) == 0 || !has_files(mount)) {
+        code = refuse_writers(fill->point);
+        if (!code) code = copy_marked(fill, mount, mark, host);
     } else {
         note_hidden_files(fill);
     }
     free(mark);
-    free(source);
+    free(copier);
     return code;
 }
 
@@ -98,7 +141,7 @@ static uid_t local_owner(const struct fill *fill)
     return stat(fill->point, &st) == 0 ? st.st_uid : 0;
 }
 
-int fill_check(struct orders *o, const struct fill *fill)
+static int check_request(struct orders *o, const struct fill *fill)
 {
     struct mount_config config;
     struct fs_attr root;
@@ -115,18 +158,24 @@ int fill_check(struct orders *o, const struct fill *fill)
                 fill->point, owner, fill->volume, root.uid);
 }
 
+int fill_prepare(struct orders *o, const struct fill *fill)
+{
+    const struct fs_volume_settings settings = {.volume.exclusive = true};
+    const int code = check_request(o, fill);
+    const int err = code || o->service.volume ? 0 : volumes_create(&o->volumes, fill->volume, &settings);
+    if (!err || err == -EEXIST) return code;
+    return fail(EXIT_FAILED, "cannot create the volume %s: %s", fill->volume, volumes_explain(err));
+}
+
 int fill_volume(struct orders *o, const struct fill *fill)
 {
     const struct kv_service *s = &o->service;
-    const struct fs_volume_settings settings = {.volume.exclusive = true};
-    const int err = s->volume ? 0 : volumes_create(&o->volumes, fill->volume, &settings);
-    if (err && err != -EEXIST)
-        return fail(EXIT_FAILED, "cannot create the volume %s: %s", fill->volume, volumes_explain(err));
     char *mark = str_printf("%s/" SERVICE_FILLING_MARK, fill->volume);
-    const bool is_new = (!s->count && !s->holder) || volumes_find(&o->volumes, mark, &(struct fs_attr){0}) == 0;
+    const bool is_marked = volumes_find(&o->volumes, mark, &(struct fs_attr){0}) == 0;
     free(mark);
     /* An empty directory of a package still has the owner that the service needs. */
-    if (is_new && !s->is_standby && (has_files(fill->point) || local_owner(fill))) return copy_through_mount(fill);
+    const bool brings_data = !s->count && !s->holder && (has_files(fill->point) || local_owner(fill));
+    if ((is_marked || brings_data) && !s->is_standby) return copy_through_mount(fill);
     if (has_files(fill->point)) note_hidden_files(fill);
     return EXIT_OK;
 }

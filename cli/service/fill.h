@@ -10,10 +10,10 @@ struct fill {
 
 /* Both print their errors and return exit codes. `o` has fetched the volume's service. */
 
-/* Refuses bad mount options, and a local directory whose owner differs from that of the volume. */
-int fill_check(struct orders *o, const struct fill *fill);
-/* Creates the volume if it is missing. If it has neither a service nor files, it gets a copy of the mount point. The
- * local files stay as they are. */
+/* Refuses bad mount options, and a local directory whose owner differs from that of the volume. Otherwise it
+ * creates the volume if that is missing. */
+int fill_prepare(struct orders *o, const struct fill *fill);
+/* Copies the mount point into a volume that has neither a service nor files. The local files stay as they are. */
 int fill_volume(struct orders *o, const struct fill *fill);
 
 #endif

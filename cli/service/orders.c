@@ -141,6 +141,25 @@ static int find(struct orders *o, const char *name)
     return !err && o->service.is_standby ? -EROFS : err;
 }
 
+int orders_check_name(struct orders *o, const char *name)
+{
+    const struct kv_service *s = &o->service;
+    if (s->count && slice_eq(s->name, slice_str(name))) return EXIT_OK;
+    if (s->count)
+        return fail(EXIT_FAILED, "the volume /%s already has the service %s; use that name, or another --volume",
+                    text_show(s->key).text, text_show(s->name).text);
+    struct buf all = {0};
+    struct kv_service other;
+    const int err = fetch_all(o, &all);
+    int code = err ? orders_fail(o, err, name) : EXIT_OK;
+    for (struct reader in = reader_of(buf_slice(&all)); !code && kv_service_next(&in, &other);)
+        if (other.volume != s->volume && slice_eq(other.name, slice_str(name)))
+            code = fail(EXIT_FAILED, "the service %s has the volume /%s; give that to --volume, or use another name",
+                        name, text_show(other.key).text);
+    buf_free(&all);
+    return code;
+}
+
 static int refuse_foreign_holder(const struct kv_service *s)
 {
     return fail(EXIT_FAILED,

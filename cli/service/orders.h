@@ -23,6 +23,8 @@ void orders_close(struct orders *o);
 int orders_fetch(struct orders *o, const char *path);
 /* Explains the error of a call. */
 int orders_fail(struct orders *o, int err, const char *name);
+/* Refuses to give the loaded service a second name, or a new one the name of another. */
+int orders_check_name(struct orders *o, const char *name);
 /* Waits until the loaded service runs, and says where. */
 int orders_await_start(struct orders *o);
 

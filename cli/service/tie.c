@@ -79,7 +79,7 @@ static int name_unit(struct tie *t, const char *given)
     return EXIT_OK;
 }
 
-/* What a target merely wants would keep running when the service leaves. */
+/* What a target merely wants, or a socket or timer starts, would keep running when the service leaves. */
 static int check_unit(const struct tie *t, const char *unit)
 {
     struct unit_list bonds = {0}, wanted = {0};
@@ -90,6 +90,7 @@ static int check_unit(const struct tie *t, const char *unit)
             strcmp(bonds.v[i], units_target(t->request->name).text) != 0)
             code =
                 fail(EXIT_FAILED, "%s already belongs to %s, and a unit can follow only one volume", unit, bonds.v[i]);
+    if (!has_type(unit, ".service")) unit_list_parse(&wanted, unit_value(unit, "Triggers").text);
     if (has_type(unit, ".target")) {
         unit_list_parse(&wanted, unit_value(unit, "Wants").text);
         unit_list_parse(&wanted, unit_value(unit, "Requires").text);
@@ -221,22 +222,31 @@ static const char *find_difference(const struct tie *t)
     return NULL;
 }
 
-static int move_data(struct tie *t)
+static int stop_contender(const struct tie *t)
 {
     const char *name = t->request->name;
-    const struct fill fill = {t->settings[CLUSTER], t->volume, t->point, t->settings[OPTIONS]};
-    const int code = fill_check(&t->orders, &fill);
-    if (code) return code;
     if (t->is_held && !find_difference(t) && !t->has_new_units) return EXIT_OK;
     if (t->is_held)
         return fail(EXIT_FAILED, "the service runs on this machine; first run `quorumfs service move %s`, or stop it",
                     name);
-    if (!unit_control("stop", units_contender(name).text) || !units_control("stop", &t->all)) return EXIT_FAILED;
+    if (!unit_control("disable --quiet --no-reload --now", units_contender(name).text)) return EXIT_FAILED;
     char *former = setting_of(name, MOUNTPOINT);
     job_uncover(former);
     free(former);
+    return EXIT_OK;
+}
+
+/* The units are bound by now, so no timer, socket or user can start them on the local files. */
+static int move_data(struct tie *t, const struct fill *fill)
+{
+    if (!units_control("stop", &t->all)) return EXIT_FAILED;
     job_uncover(t->point);
-    return fill_volume(&t->orders, &fill);
+    const int code = fill_volume(&t->orders, fill);
+    if (code)
+        notice("the units are stopped; correct the cause and repeat this command, or undo it with `quorumfs service "
+               "remove %s`",
+               t->request->name);
+    return code;
 }
 
 static int make_parent(char *path)
@@ -283,16 +293,21 @@ static int install(const struct tie *t)
     buf_free(&text);
     free(path);
     for (size_t i = 0; !err && i < t->named.n; i++) err = link_unit(name, t->named.v[i]);
-    for (size_t i = 0; !err && i < t->named.n; i++) untie_from_boot(t->named.v[i]);
     if (!err) err = units_bind(&t->all, name, UNIT_DIRECTORY);
     if (err < 0) return fail(EXIT_FAILED, "cannot write to " UNIT_DIRECTORY ": %s", err_text(err));
     const struct unit_name contender = units_contender(name);
-    if (!unit_control("enable --quiet", contender.text) || !units_control("daemon-reload", NULL)) return EXIT_FAILED;
+    if (!units_control("daemon-reload", NULL)) return EXIT_FAILED;
     const char *overridden = find_difference(t);
     if (overridden)
         return fail(EXIT_FAILED, "another file sets %s; remove that with `systemctl edit %s`, and repeat this command",
                     overridden, contender.text);
-    return unit_control("start", contender.text) ? EXIT_OK : EXIT_FAILED;
+    return EXIT_OK;
+}
+
+static int start_contender(const struct tie *t)
+{
+    for (size_t i = 0; i < t->named.n; i++) untie_from_boot(t->named.v[i]);
+    return unit_control("enable --quiet --now", units_contender(t->request->name).text) ? EXIT_OK : EXIT_FAILED;
 }
 
 static int await_contender(struct tie *t)
@@ -320,8 +335,13 @@ static int add(struct tie *t)
     const int err = orders_fetch(&t->orders, t->volume);
     int code = err && err != -ENODEV ? orders_fail(&t->orders, err, t->request->name) : check_addresses(t);
     choose_settings(t);
-    if (!code) code = move_data(t);
+    const struct fill fill = {t->settings[CLUSTER], t->volume, t->point, t->settings[OPTIONS]};
+    if (!code) code = orders_check_name(&t->orders, t->request->name);
+    if (!code) code = fill_prepare(&t->orders, &fill);
+    if (!code) code = stop_contender(t);
     if (!code) code = install(t);
+    if (!code && !t->is_held) code = move_data(t, &fill);
+    if (!code) code = start_contender(t);
     return code ? code : await_contender(t);
 }
 
@@ -402,8 +422,9 @@ int tie_remove(const char *name)
     if (!code && service_resolve_point(point, resolved)) job_uncover(resolved);
     if (!code && !units_control("daemon-reload", NULL)) code = EXIT_FAILED;
     if (!code)
-        notice("the data stays in the volume %s; the units remain stopped here, because %s does not have it", volume,
-               point);
+        notice("the volume %s is kept; the units remain stopped here, because %s lacks whatever the service has "
+               "written to the volume",
+               volume, point);
     unit_list_free(&units);
     free(cluster);
     free(volume);

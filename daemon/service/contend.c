@@ -192,12 +192,21 @@ static void follow_promise(struct process *p, const struct contender_plan *plan)
 
 /* ---- steps ---- */
 
+/* A mount would get the new name, and the contender would take it for another machine's. systemd restarts the unit. */
+static bool is_renamed(const struct process *p)
+{
+    char host[sizeof p->host] = "";
+    gethostname(host, HOST_NAME_MAX);
+    return strcmp(host, p->host) != 0;
+}
+
 static void observe(struct process *p)
 {
     struct contender_machine *m = &p->machine;
     job_fn *ended = reap_job(p, &p->mount_job);
     if (ended) m->mount = ended == job_mount ? CONTENDER_MOUNT_ENDED : CONTENDER_NO_MOUNT;
     if (p->mount_job.run == job_mount && p->news->is_mounted) m->mount = CONTENDER_MOUNTED;
+    m->must_exit |= m->mount == CONTENDER_NO_MOUNT && is_renamed(p);
 
     ended = reap_job(p, &p->unit_job);
     if (ended) m->units = ended == job_run ? CONTENDER_FAILED : CONTENDER_NO_UNITS;

@@ -302,10 +302,12 @@ int job_run(const struct service_setup *s, struct job_news *news)
 
 /* ---- stopping ---- */
 
+/* It waits for a reply of systemd, or units that were never stopped would be thawed, or run beside their successor. */
 static bool are_down(const struct unit_list *units)
 {
-    char *shown = units_show(units, "ActiveState");
-    bool is_down = shown != NULL;
+    char *shown;
+    while (!(shown = units_show(units, "ActiveState"))) pause_ms(WATCH_MS);
+    bool is_down = true;
     for (size_t i = 0; is_down && i < units->n; i++)
         is_down = has_value(shown, i, "ActiveState", "inactive") || has_value(shown, i, "ActiveState", "failed");
     free(shown);
