@@ -192,16 +192,22 @@ static int check_start(const struct service_setup *s, struct job_news *news)
     return EXIT_OK;
 }
 
-static int record_start(const struct service_setup *s, const struct unit_list *units, struct job_news *news)
+static int save_units(const struct service_setup *s, const struct unit_list *units)
 {
     struct buf names = {0};
-    char *held = str_printf("%s\n%s\n", s->cluster, s->volume);
     for (size_t i = 0; i < units->n; i++) buf_printf(&names, "%s\n", units->v[i]);
-    int err = file_replace(runtime_file(s, "units").path, buf_slice(&names), FILE_MODE);
+    const int err = file_replace(runtime_file(s, "units").path, buf_slice(&names), FILE_MODE);
+    buf_free(&names);
+    return err;
+}
+
+static int record_start(const struct service_setup *s, const struct unit_list *units, struct job_news *news)
+{
+    char *held = str_printf("%s\n%s\n", s->cluster, s->volume);
+    int err = save_units(s, units);
     news->wants_addresses = !err;
     while (!err && !news->has_addresses) pause_ms(GLANCE_MS / 2);
     if (!err) err = file_replace(runtime_file(s, "held").path, slice_str(held), FILE_MODE);
-    buf_free(&names);
     free(held);
     return err ? give_cause(news, "%s cannot be written: %s", s->runtime, err_text(err)) : EXIT_OK;
 }
@@ -267,13 +273,25 @@ static int review_units(struct watch *w, const char *shown, struct job_news *new
     return EXIT_OK;
 }
 
+/* A part that appears while the service runs, such as a new cluster of PostgreSQL, must be frozen with the rest. */
+static void record_new_parts(const struct service_setup *s, const struct watch *w, const char *shown)
+{
+    struct unit_list units = {0};
+    job_load_units(s, &units);
+    const size_t known = units.n;
+    for (size_t i = 0; i < w->units.n; i++) unit_list_parse(&units, units_value(shown, i, "ConsistsOf").text);
+    if (known && units.n > known) save_units(s, &units);
+    unit_list_free(&units);
+}
+
 /* The start counts as over one round after systemctl has returned, so a program that exits at once has not run. */
-static int watch_units(struct watch *w, struct job_news *news)
+static int watch_units(const struct service_setup *s, struct watch *w, struct job_news *news)
 {
     int code = EXIT_OK, status = 0;
     while (!code) {
         pause_ms(WATCH_MS);
-        char *shown = units_show(&w->units, "ActiveState,Result,ConditionResult,NRestarts,Job");
+        char *shown = units_show(&w->units, "ActiveState,Result,ConditionResult,NRestarts,Job,ConsistsOf");
+        record_new_parts(s, w, shown);
         if (shown) code = review_units(w, shown, news);
         free(shown);
         if (!code && status) code = give_cause(news, "%s has not started", w->units.v[0]);
@@ -287,7 +305,7 @@ int job_run(const struct service_setup *s, struct job_news *news)
     struct watch w = {0};
     if (news->units == CONTENDER_RUNNING) {
         job_load_units(s, &w.units);
-        return watch_units(&w, news);
+        return watch_units(s, &w, news);
     }
     int code = find_units(s, &w.units, &w.tied);
     if (code) give_cause(news, "its units cannot be prepared");
@@ -297,7 +315,7 @@ int job_run(const struct service_setup *s, struct job_news *news)
     units_freeze(s->groups, &w.units, false);
     units_try("reset-failed", &w.units);
     w.starter = start_units(s, &w);
-    return w.starter < 0 ? give_cause(news, "no process can be started") : watch_units(&w, news);
+    return w.starter < 0 ? give_cause(news, "no process can be started") : watch_units(s, &w, news);
 }
 
 /* ---- stopping ---- */

@@ -62,6 +62,18 @@ on 1 "rm /run/deaf"
 until_ok 60 lists "running on host2"
 is_stopped 1 db
 
+say "a part that has started later is frozen too"
+printf '%s\n' '[Unit]' PartOf=db.service '[Service]' 'ExecStart=sleep infinity' >units/late@.service
+within_machine 2 "systemctl daemon-reload; systemctl start late@1"
+is_frozen() { find "${groups[@]/%//2}" -path "*/$1.service/cgroup.freeze" -exec cat {} + | grep -x 1; }
+is_thawed() { ! is_frozen "$1"; }
+for n in 1 2; do ip link set port$n nomaster; done
+until_ok 15 is_frozen db
+until_ok 5 is_frozen late@1
+for n in 1 2; do ip link set port$n master lan; done
+until_ok 60 is_thawed late@1
+until_ok 60 lists "running on host2  host1: waiting"
+
 say "a machine that was renamed can run the service"
 on 1 "hostname cellar"
 until_ok 30 lists "cellar: waiting"
