@@ -192,7 +192,9 @@ A bad row fails a job that uses columns, unless *--skip-bad* leaves it out.
 :  It is not bad.
 |  A row that equals a header of several names
 :  It is left out. If all names are numbers, the job fails.
-|  These names in another order or case
+|  A row that equals a header of one name
+:  It is data with *--type* 1=text, and is left out with another type. Otherwise the job fails.
+|  Several names of the header in another order or case
 :  The job fails.
 |  Files with different headers
 :  The job fails, unless it selects its columns by name.
@@ -203,6 +205,9 @@ A bad row fails a job that uses columns, unless *--skip-bad* leaves it out.
 
 *--type* applies to sort keys, conditions, periods, *min* and *max*. A _FORMAT_ has the conversions of *strptime*(3), except
 %Z and weeks. If it has a day or month but no year, the year follows it after an @. A join takes no *--type*.
+
+A cell must have all four digits of %Y, and both digits of conversions that touch, as in %m%d. A period needs a
+_FORMAT_ that has its day or month.
 
 [[ *Cells*
 :[ *Type*
@@ -322,8 +327,10 @@ JSON Lines:
 :[ *Result*
 |  Only numbers, only dates, or only times such as 9:55
 :  They sort by value.
-|  Only text, which includes (500) and 9 kg
+|  Only text
 :  It sorts in byte order.
+|  Amounts that are no numbers, such as (500) and 9 kg
+:  The job fails if the column has nothing else, or with *--limit*.
 |  Several of these kinds, or of currency signs
 :  The job fails, and names two cells and a *--type*.
 |  Empty cells
@@ -417,6 +424,29 @@ table\_cells\_altered
 	and those that *--where* tests, even in a row that it drops.
 
 In a chain, the counters of earlier jobs have a prefix, as in job1\_table\_rows\_read.
+
+# EXAMPLES
+
+Sum the orders of each shop, and list the ten largest sums:
+
+```
+quorumfs mr run --input orders.csv --output top --input-format csv --header \\
+    --by shop --compute sum:amount --sort-key sum_amount:r --limit 10
+```
+
+Sum them by the town that another table gives for each shop:
+
+```
+quorumfs mr run --input orders.csv --output towns --input-format csv --header \\
+    --with shops.csv --on shop --by town --compute sum:amount
+```
+
+Sort the orders since 2024 by dates that are written as 31.12.2024:
+
+```
+quorumfs mr run --input orders.csv --output recent --input-format csv --header \\
+    --type day=time:%d.%m.%Y --where 'day>=2024-01-01' --sort-key day
+```
 
 # SEE ALSO
 

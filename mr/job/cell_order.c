@@ -19,9 +19,10 @@ enum { HEAD_DATE = 1, HEAD_CLOCK, HEAD_ZERO = 0x80, HEAD_TEXT = 0xf0, HEAD_EMPTY
  */
 enum { STEP_TINY = 1, STEP_BELOW_ONE = 40, STEP_HUGE = 100, STEP_INFINITE };
 
-#define FORM_NUMBER 3U /* Other forms of MR_TRAIT_KIND are the first two heads and the code points of signs. */
-#define FORM_TEXT   4U
-#define TIME_BYTES  5U /* hold twice the minutes of 10,400 years, or the nanoseconds of a minute */
+#define FORM_NUMBER      3U /* Other forms of MR_TRAIT_KIND are the first two heads and the code points of signs. */
+#define FORM_TEXT        4U
+#define UNIT_LETTERS_MAX 3U /* as in MiB */
+#define TIME_BYTES       5U /* hold twice the minutes of 10,400 years, or the nanoseconds of a minute */
 
 INLINE uint8_t digit_at(const struct decimal *d, size_t at)
 {
@@ -155,6 +156,28 @@ static uint32_t put_written_time(struct collator *c, uint32_t use, uint32_t flag
     return 0;
 }
 
+/* Returns true for text such as 9 kg, 1.5K, (500) and 500-. */
+static bool looks_like_amount(struct collator *c, struct slice cell)
+{
+    if (isalpha(cell.p[0])) return false;
+    uint8_t last = cell.p[cell.n - 1];
+    bool has_brackets = cell.p[0] == '(' && last == ')', is_negative = has_brackets || last == '-';
+    struct slice number = is_negative ? slice_sub(cell, has_brackets, cell.n - 1 - has_brackets) : cell;
+    while (!is_negative && isalpha(number.p[number.n - 1])) number.n--;
+    if (number.n == cell.n || cell.n - number.n > UNIT_LETTERS_MAX) return false;
+    mr__number_take_sign(&number, &c->scratch);
+    return mr__is_number(number);
+}
+
+/* Other text shows that 3M is a name. That is not enough where --limit hides the rest of the order. */
+static void note_text(struct collator *c, uint32_t use, struct slice cell)
+{
+    bool is_amount = looks_like_amount(c, cell);
+    mr__forms_note(&c->forms, use, MR_TRAIT_KIND, FORM_TEXT, cell);
+    if (is_amount || !c->has_limit)
+        mr__forms_note(&c->forms, use, MR_TRAIT_TEXT, is_amount ? MR_DOUBTFUL : MR_CERTAIN, cell);
+}
+
 static uint32_t put_other(struct collator *c, uint32_t use, uint32_t flags, struct slice cell)
 {
     bool is_word = isalpha(cell.p[0]), has_marks = mr__has_date_marks(cell);
@@ -190,7 +213,7 @@ void mr__collator_append_cell(struct collator *c, size_t index, uint32_t flags, 
     if (form) {
         mr__forms_note(&c->forms, use, MR_TRAIT_KIND, form, cell);
     } else {
-        if (mr__sorts_by_value(flags) && !c->problem.n) mr__forms_note(&c->forms, use, MR_TRAIT_KIND, FORM_TEXT, cell);
+        if (mr__sorts_by_value(flags) && !c->problem.n) note_text(c, use, cell);
         put_u8(&c->out, HEAD_TEXT);
         mr__collator_append(c, flags & SORT_REVERSE,
                             text_ascii_prefix(cell) == cell.n ? cell : mr__composed(cell, &c->filtered));

@@ -499,7 +499,8 @@ const char *mr__time_fault_text(enum mr_time_fault fault)
                              "s/CST/-0600/' --reducers 0 --then, or drop that field with --columns LIST --then",
         [MR_TIME_CUT] = "is not a time, because the line ends before its closing bracket",
         [MR_TIME_NO_CLOCK] = "has no time of day; use day: or month: and compare it with dates alone, or name the next "
-                             "column too, as in hour:DATE..TIME"};
+                             "column too, as in hour:DATE..TIME",
+        [MR_TIME_NO_DAY] = "lacks the day or month that its period needs"};
     check(fault != MR_TIME_VALID);
     return texts[fault];
 }

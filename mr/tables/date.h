@@ -46,6 +46,7 @@ enum mr_time_fault {
     MR_TIME_BAD_ZONE,  /* CST, which has several meanings, or -10, which may be another column */
     MR_TIME_CUT,       /* Its closing bracket is missing. */
     MR_TIME_NO_CLOCK,  /* for a caller that needs a time of day, if `is_date` is set */
+    MR_TIME_NO_DAY,    /* for a period that the format of a type lacks */
 };
 
 /* Reads the time that fills `cell`. It may continue in the first words of `rest`, which may be NULL. */

@@ -12,7 +12,6 @@
 #define SLOTS      ((2UL * MR_QUERY_ITEMS_MAX + 1) * MR_USES * MR_TRAITS) /* for each column of a summary */
 
 enum { HAS_PLACE = 1, HAS_NO_PLACE }; /* as the column */
-enum { DOUBTFUL = 1, CERTAIN };       /* the forms of the later traits */
 
 void mr__forms_add(struct mr_forms *f, uint32_t slot, uint32_t form, struct slice cell)
 {
@@ -35,8 +34,8 @@ enum mr_time_fault mr__forms_note_time(struct mr_forms *f, uint32_t use, enum mr
     if (time->unit) mr__forms_note(f, use, MR_TRAIT_UNIT, time->unit, cell);
     if (time->suffix) mr__forms_note(f, use, MR_TRAIT_ZONE, 1 + (time->suffix == MR_SUFFIX_OFFSET), cell);
     if (time->suffix >= MR_SUFFIX_AMOUNT)
-        mr__forms_note(f, use, MR_TRAIT_AMOUNT, time->suffix == MR_SUFFIX_EITHER ? DOUBTFUL : CERTAIN, cell);
-    if (time->form == MR_TIME_SECONDS) mr__forms_note(f, use, MR_TRAIT_HOUR, fault ? DOUBTFUL : CERTAIN, cell);
+        mr__forms_note(f, use, MR_TRAIT_AMOUNT, time->suffix == MR_SUFFIX_EITHER ? MR_DOUBTFUL : MR_CERTAIN, cell);
+    if (time->form == MR_TIME_SECONDS) mr__forms_note(f, use, MR_TRAIT_HOUR, fault ? MR_DOUBTFUL : MR_CERTAIN, cell);
     return MR_TIME_VALID;
 }
 
@@ -65,7 +64,7 @@ static void put_type_advice(const struct format *f, size_t index, struct buf *wh
     else
         buf_printf(&item, "%zu", field);
     buf_printf(&item, "=text");
-    buf_printf(why, "; give --type %s for the order of text, or the type that all its cells should have",
+    buf_printf(why, "; give --type %s for the order of text, or write all its cells as one type",
                text_word((const char *)item.p).text);
     buf_free(&item);
     buf_free(&space);
@@ -87,12 +86,14 @@ static void explain(const struct format *f, const struct mr_evidence *first, con
                           "write it as 2024-05-31T08:00",
         [MR_TRAIT_AMOUNT] = "and a number after that time which may be its zone or an amount; write a zone with two "
                             "digits, as in --map \"sed 's/ +2 / +02 /'\" --reducers 0 --then, or drop that field with "
-                            "--columns LIST --then"};
+                            "--columns LIST --then",
+        [MR_TRAIT_TEXT] = "which looks like an amount, but is no number such as 12 or -0.5"};
     uint32_t slot = first->role - FIRST_ROLE;
     buf_printf(why, "the column of %s has ", options[slot / MR_TRAITS % MR_USES]);
     if (first != other) buf_printf(why, "both '%s' and ", text_show(slice_str(first->example.cell)).text);
     buf_printf(why, "'%s', %s", text_show(slice_str(other->example.cell)).text, problems[slot % MR_TRAITS]);
-    if (slot % MR_TRAITS == MR_TRAIT_KIND) put_type_advice(f, slot / MR_TRAITS / MR_USES, why);
+    if (slot % MR_TRAITS == MR_TRAIT_KIND || slot % MR_TRAITS == MR_TRAIT_TEXT)
+        put_type_advice(f, slot / MR_TRAITS / MR_USES, why);
 }
 
 /* From 2033 to 2036, one count of seconds in a hundred looks like a date and an hour. */
@@ -104,11 +105,11 @@ bool mr__forms_explain(const struct format *f, const struct mr_evidence *all, si
         uint32_t slot = e->role - FIRST_ROLE;
         if (slot >= SLOTS) continue;
         bool must_agree = slot % MR_TRAITS < MR_TRAIT_HOUR;
-        if (!first[slot] || (!must_agree && e->sign == CERTAIN)) first[slot] = e;
+        if (!first[slot] || (!must_agree && e->sign == MR_CERTAIN)) first[slot] = e;
         if (must_agree && first[slot]->sign != e->sign) found = e;
     }
     for (size_t slot = 0; !found && slot < SLOTS; slot++)
-        if (slot % MR_TRAITS >= MR_TRAIT_HOUR && first[slot] && first[slot]->sign == DOUBTFUL) found = first[slot];
+        if (slot % MR_TRAITS >= MR_TRAIT_HOUR && first[slot] && first[slot]->sign == MR_DOUBTFUL) found = first[slot];
     if (found) explain(f, first[found->role - FIRST_ROLE], found, why);
     *place = found && found->column == HAS_PLACE ? &found->example.place : NULL;
     free((void *)first);

@@ -23,8 +23,11 @@ enum mr_trait {
     /* From here on, a cell is doubtful or certain, and one certain cell decides for its column. */
     MR_TRAIT_HOUR,   /* A count of seconds looks like 2024053108. */
     MR_TRAIT_AMOUNT, /* The amount after a time looks like the zone +2. */
+    MR_TRAIT_TEXT,   /* A cell that sorts as text looks like 9 kg or (500). */
     MR_TRAITS
 };
+
+enum { MR_DOUBTFUL = 1, MR_CERTAIN }; /* the forms of the later traits */
 
 #define MR_FORMS_DIFFER UINT32_MAX
 

@@ -98,6 +98,7 @@ struct mr_ranking *mr__ranking_new(const struct program_context *c, const struct
     r->collator.dialect = (struct dialect){.separator = '\t', .csv = c->format->table.join.quotes};
     r->collator.forms.account = mr__account_of(c->counters, c->format);
     buf_reserve(&r->collator.out, 1);
+    r->collator.has_limit = c->format->table.query->limit != 0;
     open_types(r);
     r->plain = memcpy(xmalloc(sizeof *r->plain), &mr__format_default, sizeof *r->plain);
     r->plain->table.query = xcalloc(1, sizeof *r->plain->table.query);

@@ -8,6 +8,7 @@
 #include "mr/tables/columns.h"
 #include "mr/tables/number.h"
 #include "mr/tables/query.h"
+#include "mr/tables/types.h"
 #include "mr/util.h"
 
 #define BOM_FIRST_BYTE 0xef
@@ -75,7 +76,7 @@ static size_t checksum_of(struct dialect d, struct slice record)
     return sum;
 }
 
-enum likeness { OTHER_ROW, SAME_HEADER, SAME_NAMES };
+enum likeness { OTHER_ROW, SAME_HEADER, SAME_NAMES, SAME_CELL };
 
 static bool has_only_numbers(struct dialect d, struct slice header)
 {
@@ -84,6 +85,22 @@ static bool has_only_numbers(struct dialect d, struct slice header)
     while (more && is_number) is_number = mr__is_number(mr__fields_take(d, &header, &more, &space));
     buf_free(&space);
     return is_number;
+}
+
+/* The header ,name has two cells, since its first column is an index. */
+static bool has_one_cell(struct dialect d, struct slice header)
+{
+    return mr__fields_filled(d, header) < 2 && header.p[0] != d.separator;
+}
+
+/* One equal cell may be a word of the column or a further header. Only a type tells them apart. */
+static enum likeness judge_one_cell(const struct format *f)
+{
+    enum likeness likeness = f->chain.exact_csv || f->chain.exact_lines ? OTHER_ROW : SAME_CELL;
+    struct slice types = buf_slice(&mr__rules(f)->types), name;
+    for (const char *text; (text = mr__type_next(&types, &name));)
+        likeness = strcmp(strrchr(text, '='), "=text") == 0 ? OTHER_ROW : SAME_HEADER;
+    return likeness;
 }
 
 /* The very row 0,1 may be data below the header 0,1. */
@@ -100,22 +117,22 @@ static enum likeness compare_with_header(const struct mr_records *r, struct slic
     }
     enum likeness likeness = OTHER_ROW;
     if (mr__headers_equal(d, header, record))
-        likeness = has_only_numbers(d, header) ? SAME_NAMES : SAME_HEADER;
-    else if (mr__headers_share_names(d, header, record))
+        likeness = has_one_cell(d, header) ? judge_one_cell(f) : SAME_HEADER;
+    else if (mr__fields_filled(d, header) > 1 && mr__headers_share_names(d, header, record))
         likeness = SAME_NAMES;
+    if (likeness == SAME_HEADER && has_only_numbers(d, header)) likeness = SAME_NAMES;
     buf_free(&squeezed);
     return likeness;
 }
 
-/* Returns the offset of the next record with the names of the header, or else that of the next mark or comment. One
- * equal cell makes no header. The search takes another word whenever one turns up in the data, as "station 12" does
- * below the name station. */
+/* Returns the offset of the next record with the names of the header, or else that of the next mark or comment. The
+ * search takes another word whenever one turns up in the data, as "station 12" does below the name station. */
 static size_t find_header(const struct mr_records *r)
 {
     const struct format *f = mr__split_format(r->in);
     struct dialect d = mr__input_dialect(f);
     struct slice text = slice_of(r->rest.p, (size_t)(min_u64(r->mark, r->comment) - r->at)), header;
-    if (!mr__split_header_text(r->in, &header) || mr__fields_filled(d, header) < 2) return text.n;
+    if (!mr__split_header_text(r->in, &header) || !mr__fields_filled(d, header)) return text.n;
     size_t checksum = checksum_of(d, header), word = 0;
     for (size_t start = 0, at; (at = mr__find_name(text, start, next_clue(d, header, &word), d.separator)) < text.n;) {
         struct format_record record;
@@ -161,7 +178,16 @@ static int skip_joint(struct mr_records *r)
         buf_printf(&r->failure, ": the comment opens a quote that would take in the next lines");
         return r->error = -EINVAL;
     }
-    if (!is_comment && compare_with_header(r, header.text) == SAME_NAMES) {
+    enum likeness likeness = is_comment ? OTHER_ROW : compare_with_header(r, header.text);
+    if (likeness == SAME_CELL) {
+        mr__split_locate(r->in, r->path, r->at, &r->failure);
+        buf_printf(&r->failure,
+                   ": '%s' may be data or a further header; give joined files separately, or if it is data, rename the "
+                   "column (a summary, filter or sort also takes --type 1=text)",
+                   text_show(header.text).text);
+        return r->error = -EINVAL;
+    }
+    if (likeness == SAME_NAMES) {
         mr__split_locate(r->in, r->path, r->at, &r->failure);
         buf_printf(&r->failure,
                    ": '%s' has the names of the header, and may start another table; give the tables as separate "

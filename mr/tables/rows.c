@@ -450,6 +450,14 @@ static void check_emptied_key(struct mr_rows *r, uint32_t column, struct slice c
     }
 }
 
+/* The figures distinct:v and sum:v select one column twice. */
+static bool is_selected_earlier(const struct selection *applied, uint32_t index)
+{
+    for (uint32_t i = 0; applied && index < applied->count && i < index; i++)
+        if (applied->columns[i] == applied->columns[index]) return true;
+    return false;
+}
+
 struct slice mr__rows_empty_missing(struct mr_rows *r, struct slice record, const struct selection *applied)
 {
     bool more = true;
@@ -461,10 +469,10 @@ struct slice mr__rows_empty_missing(struct mr_rows *r, struct slice record, cons
         uint32_t column = applied && i < applied->count ? applied->columns[i] : i + 1;
         enum mr_missing_match match = mr__missing_match(r->missing, column, cell);
         if (match == MR_MISSING_ANYWHERE) check_emptied_key(r, column, cell);
-        if (match)
-            mr__account_note(r->account, MR_CELLS_MISSING, 1, r->place, cell);
-        else
+        if (!match)
             put_bytes(&r->emptied, slice_of(field.p, field.n - record.n - more));
+        else if (!is_selected_earlier(applied, i))
+            mr__account_note(r->account, MR_CELLS_MISSING, 1, r->place, cell);
         if (more) put_u8(&r->emptied, r->dialect.separator);
     }
     return buf_slice(&r->emptied);
@@ -585,6 +593,7 @@ enum mr_time_fault mr__rows_period(struct mr_rows *r, const struct selection *se
                                    ? mr__type_time(type, &typed, &time)
                                    : read_time(r, mr__use(MR_USE_PERIOD, key), cell, rest, &time);
     if (fault) return fault;
+    if (type && !mr__type_has_period(type, period->period)) return MR_TIME_NO_DAY;
     if (time.is_date && period->period < MR_DAY) return MR_TIME_NO_CLOCK;
     if (time.is_shifted) tally_first(r, MR_TALLY_SHIFTED);
     mr__period_put(out, period->period, &time);

@@ -86,14 +86,24 @@ static bool offer_text(struct mr_totals *t, struct slice text)
     return true;
 }
 
+static inline bool is_day(struct slice text) { return text.n == strlen("2024-05-31") && mr__has_date_marks(text); }
+
+/* Such dates have the order of their bytes, and most of them change neither extreme. */
+static inline bool is_day_within(const struct mr_long_totals *rest, struct slice text)
+{
+    return rest && is_day(text) && is_day(buf_slice(&rest->min)) && is_day(buf_slice(&rest->max)) &&
+           memcmp(text.p, rest->min.p, text.n) >= 0 && memcmp(text.p, rest->max.p, text.n) <= 0;
+}
+
 size_t mr__totals_add_text(struct mr_totals *t, struct slice text)
 {
+    t->count++;
+    if (is_day_within(t->rest, text)) return 0;
     size_t before = memory_of(t->rest);
     struct decimal number;
     bool is_valid = offer_text(t, text);
     check(is_valid);
     if (mr__decimal_parse(text, &number)) mr__sum_add(&t->rest->sum, &number);
-    t->count++;
     return growth(t, before);
 }
 

@@ -4,6 +4,7 @@
 #include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
 #include <time.h>
 
 #include "mr/decimal.h"
@@ -44,6 +45,7 @@ static const char *parse_format(struct mr_type *type, const char *text)
     if (has_conversion(type->format, "ZUWVGg"))
         return "a format without %Z or weeks; %z reads an offset, and a name such as UTC can stand for itself";
     if (has_conversion(type->format, "Il") && !has_conversion(type->format, "pP")) return "%p with %I, or else %H";
+    if (has_conversion(type->format, "pP") && !has_conversion(type->format, "Il")) return "%I with %p, and not %H";
     if (!has_year && has_conversion(type->format, "mbBhdej") && !has_conversion(type->format, "YyFDcxs"))
         return "a format with a year, or the year after it, as in %b %d %T@2024";
     return NULL;
@@ -114,6 +116,36 @@ const struct mr_type *mr__type_of(const struct mr_types *t, uint32_t column)
 
 /* ---- cells ---- */
 
+/* strptime(3) takes 1/2/24 for the year 24, and 240531 for March 1, 2405. */
+static bool lacks_digits(const char *format, const char *text, const struct tm *tm)
+{
+    char digits[TIME_BYTES_MAX];
+    int year = tm->tm_year + TM_FIRST_YEAR;
+    if (year < 1000) {
+        snprintf(digits, sizeof digits, "%04d", year);
+        if (has_conversion(format, "YF") && !strstr(text, digits)) return true;
+    }
+    const struct {
+        const char *format;
+        int first, second;
+    } pairs[] = {{"%m%d", tm->tm_mon + 1, tm->tm_mday},
+                 {"%d%m", tm->tm_mday, tm->tm_mon + 1},
+                 {"%H%M", tm->tm_hour, tm->tm_min}};
+    for (size_t i = 0; i < sizeof pairs / sizeof *pairs; i++) {
+        if (!strstr(format, pairs[i].format)) continue;
+        snprintf(digits, sizeof digits, "%02d%02d", pairs[i].first, pairs[i].second);
+        if (!strstr(text, digits)) return true;
+    }
+    return false;
+}
+
+/* In a log, the next field may change the hour that the format has read. */
+static bool starts_with_half_of_day(const char *text)
+{
+    text += strspn(text, " \t");
+    return (strncasecmp(text, "am", 2) == 0 || strncasecmp(text, "pm", 2) == 0) && (!text[2] || text[2] == ' ');
+}
+
 /* strptime(3) accepts February 31, so date.h reads its result again. */
 static enum mr_time_fault read_formatted(const struct mr_type *type, struct mr_typed *cell, struct mr_time *out)
 {
@@ -124,6 +156,8 @@ static enum mr_time_fault read_formatted(const struct mr_type *type, struct mr_t
     const char *end = strptime(text, type->format, &tm);
     if (!end || (size_t)(end - text) < own.n || (end - text > 0 && *end && !isblank((unsigned char)*end)))
         return MR_TIME_UNKNOWN;
+    if (lacks_digits(type->format, text, &tm)) return MR_TIME_UNKNOWN;
+    if (starts_with_half_of_day(end) && has_conversion(type->format, "HkTRX")) return MR_TIME_UNKNOWN;
     cell->taken = max_u64((size_t)(end - text), own.n + 1) - (own.n + 1);
     snprintf(text, sizeof text, "%04d-%02d-%02dT%02d:%02d:%02d", tm.tm_year + TM_FIRST_YEAR, tm.tm_mon + 1, tm.tm_mday,
              tm.tm_hour, tm.tm_min, tm.tm_sec);
@@ -133,6 +167,11 @@ static enum mr_time_fault read_formatted(const struct mr_type *type, struct mr_t
     out->is_shifted = tm.tm_gmtoff != 0;
     out->is_date = !has_conversion(type->format, "HIklTRrXcs");
     return MR_TIME_VALID;
+}
+
+bool mr__type_has_period(const struct mr_type *type, enum mr_period period)
+{
+    return !type->format || has_conversion(type->format, period == MR_MONTH ? "FDcxsjmbBh" : "FDcxsjde");
 }
 
 enum mr_time_fault mr__type_time(const struct mr_type *type, struct mr_typed *cell, struct mr_time *out)

@@ -38,6 +38,8 @@ struct mr_typed {
     size_t taken; /* becomes the bytes of `rest` that belong to the cell */
 };
 
+/* Returns false if the format lacks the day or the month that the period would print. */
+bool mr__type_has_period(const struct mr_type *type, enum mr_period period);
 enum mr_time_fault mr__type_time(const struct mr_type *type, struct mr_typed *cell, struct mr_time *out);
 /* Appends the key of a cell, whose number must be plain. Empty cells come last. Returns false if it has another type.
  */

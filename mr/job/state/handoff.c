@@ -155,6 +155,32 @@ static void inherit_table(const struct job *earlier, struct mr_options *o, struc
     buf_printf(words, " --header");
 }
 
+static void pass_type(const char *text, struct buf *types, struct buf *words)
+{
+    buf_append(types, text, strlen(text) + 1);
+    buf_printf(words, " --type ");
+    text_shell_quote(words, text);
+}
+
+/* The columns min_NAME and max_NAME of a summary have the type of NAME. */
+static void pass_type_of_extremes(const struct format *f, const char *text, struct slice name, struct buf *types,
+                                  struct buf *words)
+{
+    const struct mr_query *q = f->table.query;
+    if (!mr__summarizes(f) || f->table.output_header.n || mr__number(name, &(int64_t){0})) return;
+    for (const struct mr_figure *figure = q->figures; figure < q->figures + q->figures_n; figure++) {
+        const char *list = f->table.columns;
+        struct slice column = {0};
+        if (figure->function != MR_MIN && figure->function != MR_MAX) continue;
+        for (size_t i = 0; i <= q->keys_n + figure->value; i++) mr__take_name(&list, ",", &column);
+        if (!slice_eq(column, name)) continue;
+        int quote = text[0] == '"';
+        char *renamed = str_printf("%.*s%s_%s", quote, text, mr__figure_name(q, figure), text + quote);
+        pass_type(renamed, types, words);
+        free(renamed);
+    }
+}
+
 void mr__handoff_types(const struct job *earlier, const struct mr_options *o, const struct mr_settings *s,
                        struct buf *types, struct buf *words)
 {
@@ -164,10 +190,9 @@ void mr__handoff_types(const struct job *earlier, const struct mr_options *o, co
                     (sorts || (mr__program_is_built_in(o->map) && o->reduce && strcmp(o->reduce, "none") == 0));
     for (const char *text; compares && (text = mr__type_next(&list, &name));) {
         bool has_names = s->extras.header || o->input_format == MR_IN_JSONL;
-        if (!keeps_column(earlier, name) || !(has_names || mr__number(name, &(int64_t){0}))) continue;
-        buf_append(types, text, strlen(text) + 1);
-        buf_printf(words, " --type ");
-        text_shell_quote(words, text);
+        if (has_names) pass_type_of_extremes(&earlier->format, text, name, types, words);
+        if (keeps_column(earlier, name) && (has_names || mr__number(name, &(int64_t){0})))
+            pass_type(text, types, words);
     }
     if (s->query) put_bytes(types, slice_of(s->query->types.p, s->query->types.n));
 }

@@ -53,7 +53,18 @@ class OrdinaryRows(Case):
             self.fails(STAGES, CSV + job, "seems to hold totals")
 
     def test_one_equal_cell(self):
-        self.gives("word\na\nword\n", CSV + "--by word", "a 1|word 1")
+        words, joined = "word\na\nword\n", "id\n1\nid\n3\n"
+        self.fails(words, CSV + "--by word", "line 3: 'word' may be data or a further header.*--type 1=text")
+        self.gives(words, CSV + "--by word --type 1=text", "a 1|word 1")
+        self.gives(words, CSV + "--by word --type 1=text --then --by word", "a 1|word 1")
+        self.gives("term\na\nword\nTerm\n", CSV + "--compute count", "3")
+        self.fails(joined, CSV + "--compute count", "give joined files separately")
+        self.gives(joined, CSV + "--compute count --type id=number", "2")
+        self.gives(",v\n0,a\n,v\n0,b\n", CSV + "--compute count", "2")
+
+    def test_an_emptied_cell_counts_once(self):
+        self.gives("v\n1\nNA\n", CSV + "--missing NA --compute distinct:v,sum:v", "1 1")
+        self.assertIn("1 cell emptied", self.said)
 
     def test_short_rows(self):
         table = "k,a,b\nx,1,2\nx,3\n"
@@ -118,7 +129,42 @@ class Types(Case):
             self.gives(table, f"{CSV}{job} {re.search('--type [^ ]+', self.said)[0]}", expected)
         self.fails("v\n1\ninf\n", CSV + "--sort-key v", "'1' and 'inf'")
 
+    def test_amounts_are_not_sorted_as_text(self):
+        for cells in "9 kg\n10 kg", "(60)\n(500)":
+            for job in "--sort-key w", "--sort-key w:r --limit 1", "--by w --sort-key w":
+                self.fails(f"w\n{cells}\n", CSV + job, "looks like an amount.*--type w=text")
+        self.gives("w\n9 kg\n10 kg\n", CSV + "--sort-key w --type w=text", "10 kg|9 kg")
+        for job in "--sort-key w --limit 1", "--by w --sort-key w --limit 1":
+            self.fails("w\nunknown\n9 kg\n10 kg\n", CSV + job, "looks like an amount")
+        self.gives("w\nAcme\n3M\n", CSV + "--sort-key w --split-size 4", "3M|Acme")
+
+    def test_a_format_invents_nothing(self):
+        for cell, form in ("1/2/24", "%m/%d/%Y"), ("240531", "%Y%m%d"), ("130", "%H%M"):
+            self.fails(f"d\n{cell}\n", CSV + f"--type d=time:{form} --sort-key d", "does not fit")
+        self.gives("d\n20240531\n00010101\n", CSV + "--type d=time:%Y%m%d --compute min:d", "00010101")
+        log, job = "1:00 PM x\n2:00 AM y\n", "--field-separator blanks --sort-key 1,1 --type "
+        self.fails(log, job + "1=time:%H:%M", "does not fit")
+        self.fails(log, job + "'1=time:%H:%M %p'", "%I with %p")
+        self.gives(log, job + "'1=time:%I:%M %p'", "2:00 AM y|1:00 PM x")
+        self.fails("d\n10:00\n", CSV + "--type d=time:%H:%M --by hour:d", "lacks the day or month")
+        self.fails("d\n2022-07\n", CSV + "--type d=time:%Y-%m --by day:d", "lacks the day or month")
+        self.gives("d\n2022-07\n", CSV + "--type d=time:%Y-%m --by month:d", "2022-07 1")
+
+    def test_extremes_of_days(self):
+        days = "d\n2024-03-01\n2024-05-01\n2024-04-01\n2024-02-01\n2024-05-01T08:00\n2024-05-01\n"
+        self.gives(days, CSV + "--compute min:d,max:d,count:d", "2024-02-01 2024-05-01T08:00 6")
+
+    def test_examples_of_the_manual(self):
+        page = (Path(__file__).parents[3] / "man/quorumfs-mr-tables.1.scd").read_text()
+        examples = re.findall(r"--input orders.csv --output \w+ (.*)", page.replace("\\\\\n", ""))
+        write("shops.csv", "shop,town\na,Oslo\nb,Oslo\n")
+        orders = "shop,day,amount\na,31.12.2023,9\nb,02.01.2024,10\n"
+        for options, expected in zip(examples, ("b 10|a 9", "Oslo 19", "b,02.01.2024,10"), strict=True):
+            self.gives(orders, options, expected)
+
     def test_chain(self):
+        self.gives(DAYS, US + "--by k --compute max:d --then --sort-key max_d:r --limit 1", "b 1/2/2024")
+        self.gives("k,v\na,10\nb,9\n", CSV + "--type v=text --by k --compute min:v --then --compute max:min_v", "9")
         self.gives(DAYS, US + "--where k!=c --then --sort-key d:r --limit 1", "b,1/2/2024")
         self.gives(DAYS, US + "--by d --then --compute max:d", "1/2/2024")
         self.gives('k,v\n"a,b",1\n', CSV + "--where v>0 --then --by k --compute sum:v", "a,b 1")
