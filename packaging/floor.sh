@@ -101,6 +101,12 @@ breaks() {
     fi
     shortened=$(abbreviations | paste -sd ' ')
     if [ -n "$shortened" ]; then item "An abbreviated option is refused if it has become ambiguous. Write these in full: $shortened"; fi
+    if uses 'quorumfs (backup|undelete|snapshot|volume (rollback|clone)) '; then
+        item "A snapshot name that both a volume and the cluster have is refused. Give the snapshot's path in .snapshots."
+    fi
+    if uses 'quorumfs.*[[:space:],o]exclusive\b'; then
+        item "A service is frozen while its machine has no contact. A held volume cannot be renamed."
+    fi
     if uses 'quorumfs mr '; then
         item "Some jobs have new rules. Finish running chains, try each scheduled job once, and upgrade all of its hosts together."
     fi

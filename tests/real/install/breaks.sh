@@ -46,6 +46,8 @@ while IFS='|' read -r file line pattern; do
 done <<'END'
 /etc/cron.d/night|0 3 * * * root /usr/bin/quorumfs mr run --app wc --input a --output b|Some jobs have new rules
 /var/spool/cron/crontabs/ann|@daily quorumfs mr run --app wc --input a --output b|Some jobs have new rules
+/usr/local/bin/save|quorumfs snapshot create nightly|A snapshot name that both
+/etc/fstab|/etc/quorumfs:/db /srv/db quorumfs noauto,exclusive 0 0|A service is frozen
 /usr/local/bin/report|quorumfs volume list --js --time=5s; quorumfs status --json|An abbreviated option .*: --js --time$
 END
 hears
