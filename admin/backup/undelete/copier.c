@@ -69,6 +69,11 @@ static struct backup__directory *push(struct backup__copier *c, struct backup__i
     return backup__copier_current(c);
 }
 
+static void note_flags(struct backup__directory *dir, const struct fs_attr *found)
+{
+    dir->is_append_only = found->flags & FS_FLAG_APPEND;
+}
+
 static void conclude_time(const struct backup__directory *dir)
 {
     const struct kv_op time = {
@@ -158,6 +163,7 @@ void backup__copier_enter(struct backup__copier *c, const struct backup__member 
     if (completes && backup__member_is_volume(member) && !c->clones) hold_again(c, dir->ino);
     if (completes) backup__copier_begin_change(c);
     push(c, inode, member)->marked = mark.snapshot != 0;
+    note_flags(backup__copier_current(c), dir);
     merge_directory(c, member, completes || c->replaces ? NULL : dir);
     if (completes) backup__inode_reset(inode, S_IFDIR);
     if (completes) complete_directory(c, member);
@@ -224,17 +230,19 @@ static struct backup__inode *create(const struct backup__member *member, struct 
     return backup__inode_create(at.dir, &op, at.shown);
 }
 
-/* Returns the place for a new object, which is a draft unless it is regular, hidden already, or below the top of a
- * rollback. */
+/* Returns the place for a new object, which is a draft unless it is regular, hidden already, below the top of a
+ * rollback, or in an append-only directory. */
 static struct place new_place(struct backup__copier *c, const struct backup__member *member)
 {
     struct place at = current_place(c);
     const bool is_below_top = c->top && c->stack.n >= c->top;
     if (S_ISREG(member->attr.mode) || backup__copier_current(c)->is_hidden || (c->replaces && is_below_top)) return at;
+    if (backup__copier_current(c)->is_append_only) return at;
     if (c->pending->draft_count >= UNSETTLED_MAX) {
         settle_links(c);
         backup__drafts_publish(c);
     }
+    if (!backup__inode_number(at.dir)) backup__pipeline_drain(&c->pipeline); /* It is being created in place. */
     at.draft = backup__drafts_add(c, backup__inode_number(at.dir), name_at(at));
     return at;
 }
@@ -435,6 +443,8 @@ static void open_parents(struct backup__copier *c)
     bool in_place = slice_eq(buf_slice(&c->from), path);
     kv_path_last(&path);
     push(c, backup__inode_existing(&c->pipeline, FS_ROOT_INO, slice_str("/")), &plain);
+    struct fs_attr root;
+    if (!path.n && !backup__copier_look_up(c, slice_str(""), &root)) note_flags(backup__copier_current(c), &root);
     while (path.n && !c->job->err && !c->merge.refused) {
         struct fs_attr attr = {0};
         struct slice name = kv_path_next(&path);
@@ -447,7 +457,7 @@ static void open_parents(struct backup__copier *c)
                             backup__read_mark(c->job, 0, &attr).created);
         if (in_place && (!exists || may_be_ours) && copy_parent(c, exists ? &attr : NULL)) continue;
         if (exists)
-            push(c, backup__inode_existing(&c->pipeline, attr.ino, buf_slice(&c->shown)), &plain);
+            note_flags(push(c, backup__inode_existing(&c->pipeline, attr.ino, buf_slice(&c->shown)), &plain), &attr);
         else
             backup_fail(c->job, -ENOENT,
                         "the cluster has no directory " PATH_FORMAT

@@ -4,7 +4,8 @@
  * object as a draft (draft.h). A clone is a draft as a whole, so its next attempt completes whatever it finds.
  *
  * The top directory has UNFINISHED_XATTR, which names the snapshot, until everything below it is complete. So has a
- * draft, and each directory that a rollback creates below its top, which it does in place. */
+ * draft, and each directory that a rollback creates below its top, which it does in place. An append-only directory
+ * gets its entries in place too. */
 #ifndef QFS_BACKUP_COPIER_H
 #define QFS_BACKUP_COPIER_H
 
@@ -35,6 +36,7 @@ struct backup__directory {
     struct backup__sides sides;
     bool implicit;
     bool is_new;                       /* It has no entries but those that this copier adds. */
+    bool is_append_only;               /* It allows no rename, so it gets no drafts. */
     bool is_hidden;                    /* It is a draft or a clone, or is in one. */
     struct backup__draft *draft;       /* if it is one */
     bool sets_mtime;                   /* when it is closed */

@@ -17,6 +17,21 @@ static struct kv_op rename_op(uint64_t parent, struct slice from, struct slice t
         .code = KV_RENAME, .ino = parent, .name = from, .ino2 = parent, .name2 = to, .flags = FS_RENAME_NOREPLACE};
 }
 
+static bool is_still_named(struct backup_job *job, uint64_t parent, struct slice draft, uint64_t ino)
+{
+    struct kv_reply found;
+    return !backup__call(job, &(struct kv_op){.code = KV_LOOKUP, .ino = parent, .name = draft}, &found) &&
+           found.attr.ino == ino;
+}
+
+/* A volume that a run still holds cannot be renamed. Holding it keeps that run from publishing it. */
+static bool hold_draft(struct backup_job *job, uint64_t parent, struct slice draft, uint64_t ino, const char *path)
+{
+    struct fs_volume_settings settings;
+    return is_still_named(job, parent, draft, ino) && backup__settings_of(job, ino, &settings) &&
+           settings.volume.id == ino && !backup__hold(job, ino, path) && is_still_named(job, parent, draft, ino);
+}
+
 /* Anybody who may write to the parent can choose the name, but only an undelete can set the mark. */
 static void discard(struct backup_job *job, uint64_t parent, struct slice draft, struct slice name, const char *path)
 {
@@ -26,9 +41,9 @@ static void discard(struct backup_job *job, uint64_t parent, struct slice draft,
     if (backup__call(job, &(struct kv_op){.code = KV_LOOKUP, .ino = parent, .name = draft}, &found)) return;
     const struct fs_attr *attr = &found.attr;
     if (S_ISDIR(attr->mode) && backup_unfinished(job, NULL, attr)) {
-        /* A volume is held instead, and a dead run may still hold it. */
         const bool is_taken = backup__call(job, &take, &(struct kv_reply){0}) == 0;
-        backup__remove(job, parent, is_taken ? take.name2 : draft, attr->ino, path);
+        if (is_taken || hold_draft(job, parent, draft, attr->ino, path))
+            backup__remove(job, parent, is_taken ? take.name2 : draft, attr->ino, path);
     } else if (!S_ISREG(attr->mode)) {
         const struct kv_op op = {.code = S_ISDIR(attr->mode) ? KV_RMDIR : KV_UNLINK, .ino = parent, .name = draft};
         backup__call(job, &op, &found);
@@ -47,8 +62,12 @@ void backup__drafts_discard_earlier(struct backup__copier *c, uint64_t parent, s
     backup__start(c->job, &request, &op);
     backup__finish(c->job, &request);
     for (struct reader in = reader_of(request.reply.data);
-         kv_dirent_next(&in, &entry, &attr) && slice_starts_with(entry, op.name);)
+         kv_dirent_next(&in, &entry, &attr) && slice_starts_with(entry, op.name);) {
+        backup__pipeline_drain(&c->pipeline);
+        const bool changed = c->job->changed; /* Discarding leaves nothing incomplete. */
         discard(c->job, op.ino, entry, name, backup__text(&c->shown));
+        c->job->changed = changed;
+    }
     buf_free(&request.data);
 }
 

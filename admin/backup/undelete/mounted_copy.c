@@ -118,7 +118,7 @@ static void mark(struct copy *c)
     c->marked = true;
 }
 
-/* Release 0.13.0 has created its directories in place. */
+/* A directory is created in place if its parent is append-only. Release 0.13.0 has created all of them so. */
 static bool is_left_in_place(const struct stat *st)
 {
     return st->st_uid == geteuid() && (st->st_mode & ~(mode_t)S_ISGID) == (S_IFDIR | DRAFT_MODE);
@@ -402,7 +402,7 @@ static int copy_directory(struct copy *c, struct entry *e, bool exists)
     if (err == -ENODATA || (err == -EACCES && e->route && e->route[0]))
         err = result_of(from.fd = openat(e->from_dir, e->from, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
     const struct backup__draft_name draft = mounted__draft_name(e->to);
-    if (!exists && !e->draft_end) e->draft_end = strlen(e->path);
+    if (!exists && !e->draft_end && mounted__takes_drafts(e->to_dir)) e->draft_end = strlen(e->path);
     const char *name = is_draft(e) ? draft.text : e->to;
     if (!err && is_draft(e)) err = mounted__draft_discard(e->to_dir, e->to);
     if (exists && (c->resuming || e->route)) mounted__draft_discard(e->to_dir, e->to);

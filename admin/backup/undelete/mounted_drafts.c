@@ -2,6 +2,8 @@
 #include "admin/backup/undelete/mounted_drafts.h"
 
 #include <fcntl.h>
+#include <linux/fs.h>
+#include <sys/ioctl.h>
 #include <unistd.h>
 
 #include "util/listing.h"
@@ -11,6 +13,15 @@
 struct backup__draft_name mounted__draft_name(const char *name)
 {
     return backup__draft_name(slice_str(name), geteuid());
+}
+
+bool mounted__takes_drafts(int dir)
+{
+    int flags = 0;
+    const int fd = openat(dir, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    const bool is_append_only = fd >= 0 && ioctl(fd, FS_IOC_GETFLAGS, &flags) == 0 && (flags & FS_APPEND_FL);
+    if (fd >= 0) close(fd);
+    return !is_append_only;
 }
 
 /* All of a draft belongs to its user, so it enters no directory of another. */

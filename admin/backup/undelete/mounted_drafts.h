@@ -5,6 +5,8 @@
 #include "admin/backup/undelete/draft.h"
 
 struct backup__draft_name mounted__draft_name(const char *name);
+/* An append-only directory allows no rename, so a draft could not be published there. */
+bool mounted__takes_drafts(int dir);
 /* These take the real name in a directory, and return 0 or a negative errno. Discarding succeeds if there is no draft,
  * and fails with -EPERM if it is another user's. Publishing fails unless the draft is the open directory `fd`. */
 int mounted__draft_discard(int dir, const char *name);

@@ -171,3 +171,18 @@ for run in ann env "env --replace"; do
         refute test -e "$M/tight/d"
     done
 done
+
+say "an append-only directory gets its entries back, although it allows no rename"
+install -d -o 2001 -g 2001 "$M/logs"
+(cd "$M/logs" && ann sh -ec 'mkdir -p year/month; echo line >year/month/log; ln -s year current')
+describe "$M/logs/year" >wanted
+snapshot logs
+for who in ann env; do
+    rm -r "$M/logs/year" "$M/logs/current"
+    chattr +a "$M/logs"
+    undelete $who "$M/logs/year"
+    undelete $who "$M/logs"
+    chattr -a "$M/logs"
+    describe "$M/logs/year" | diff wanted -
+    [ "$(ls -A "$M/logs")" = $'current\nyear' ] || die "$(ls -A "$M/logs")"
+done

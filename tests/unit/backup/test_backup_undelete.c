@@ -1028,6 +1028,39 @@ static void undelete_discards_no_directory_that_only_has_the_name_of_a_draft(voi
     end_world();
 }
 
+static void undelete_spares_a_draft_that_another_run_has_just_published(void **state)
+{
+    const struct backup__draft_name draft = backup__draft_name(slice_str("copy"), 1);
+    const struct fs_snapshot snapshot = start_world(1);
+    const uint64_t above = ino_of("above"), dir = make(above, draft.text, S_IFDIR | 0755);
+    change((struct kv_op){
+        .code = KV_SETXATTR, .ino = dir, .name = slice_str(UNFINISHED_XATTR), .data = slice_str("1 created")});
+    make_file(dir, "file");
+    const struct kv_op publish = {
+        .code = KV_RENAME, .ino = above, .name = slice_str(draft.text), .ino2 = above, .name2 = slice_str("copy")};
+    rig.victim = draft.text;
+    rig.late_write = (struct kv_call){.op = publish, .done = ignore_reply};
+    struct backup_job job = job_for(&snapshot, NULL);
+    assert_int_not_equal(backup_undelete(&job, "/above/t", "/above/copy"), 0);
+    assert_null(rig.victim);
+    assert_true(exists("above/copy/file"));
+    end_world();
+}
+
+static void discarding_a_draft_does_not_make_a_refused_undelete_incomplete(void **state)
+{
+    const struct backup__draft_name draft = backup__draft_name(slice_str("copy"), 1);
+    const struct fs_snapshot snapshot = start_world(1);
+    const uint64_t above = ino_of("above"), dir = make(above, draft.text, S_IFDIR | 0755), before = entries_of(above);
+    change((struct kv_op){
+        .code = KV_SETXATTR, .ino = dir, .name = slice_str(UNFINISHED_XATTR), .data = slice_str("1 created")});
+    make_file(dir, "file");
+    make_file(above, "copy");
+    undelete_to(&snapshot, "/above/t", "/above/copy", "never overwrites");
+    assert_int_equal(entries_of(above), before);
+    end_world();
+}
+
 static void undelete_takes_no_draft_from_a_snapshot(void **state)
 {
     start_world(1);
@@ -1331,6 +1364,8 @@ int main(void)
         cmocka_unit_test(a_copy_reopens_no_file),
         cmocka_unit_test(an_archive_that_omits_a_volume_does_not_replace_it),
         cmocka_unit_test(undelete_discards_no_directory_that_only_has_the_name_of_a_draft),
+        cmocka_unit_test(undelete_spares_a_draft_that_another_run_has_just_published),
+        cmocka_unit_test(discarding_a_draft_does_not_make_a_refused_undelete_incomplete),
         cmocka_unit_test(undelete_takes_no_draft_from_a_snapshot),
         cmocka_unit_test(undelete_completes_the_directories_of_0_13),
         cmocka_unit_test(a_deletion_keeps_the_snapshots_until_the_files_are_gone),
