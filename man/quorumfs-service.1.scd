@@ -26,11 +26,12 @@ A service is a set of systemd units that run on whichever machine has their volu
 	repeat it, and an omitted option then keeps its value.
 
 	The command refuses a _NAME_ that belongs to another volume, and a volume whose service has another name. Name a
-	socket or timer together with the unit that it starts.
+	socket or timer together with the unit that it starts. If a socket has Accept=yes, its template must be PartOf= the
+	socket.
 
 *--mountpoint* _DIR_
 	Where the units keep their data. The default is /srv/_NAME_. The option is required if a unit names a directory
-	in /var/lib.
+	in /var/lib. It must not overlap the mount point of another service.
 
 *--volume* _PATH_
 	The volume, or a directory in it. The default is /_NAME_.

@@ -1,11 +1,14 @@
 /* fill.c - see fill.h. */
 #include "cli/service/fill.h"
 
+#include <fts.h>
 #include <inttypes.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "admin/client/host/mount_table.h"
 #include "base/format.h"
 #include "cli/mount/mount_options.h"
 #include "daemon/service/jobs.h"
@@ -68,6 +71,32 @@ static int refuse_writers(const char *directory)
     return EXIT_OK;
 }
 
+static FTS *walk_tree(const char *top)
+{
+    return fts_open((char *[]){(char *)top, NULL}, FTS_PHYSICAL | FTS_NOCHDIR, NULL);
+}
+
+/* The result differs after any change to the tree. */
+static uint64_t fingerprint(const char *top)
+{
+    FTS *walk = walk_tree(top);
+    uint64_t sum = 0;
+    for (const FTSENT *e; walk && (e = fts_read(walk));) {
+        if (e->fts_info == FTS_NS || e->fts_info == FTS_ERR) continue;
+        const struct stat *st = e->fts_statp;
+        sum += hash64(st->st_ino + (uint64_t)st->st_size, &st->st_ctim, sizeof st->st_ctim);
+    }
+    if (walk) fts_close(walk);
+    return sum;
+}
+
+static int refuse_changes(const char *directory, uint64_t before)
+{
+    const int code = refuse_writers(directory);
+    if (code || fingerprint(directory) == before) return code;
+    return fail(EXIT_FAILED, "a program has changed %s during the copy; stop it", directory);
+}
+
 /* The mark keeps the service from starting on half a copy, and lets a repeated command begin again. Other users must
  * not read the copy before cp has given it the mode of the original. */
 static int copy_marked(const struct fill *fill, const char *mount, const char *mark, const char *host)
@@ -77,12 +106,14 @@ static int copy_marked(const struct fill *fill, const char *mount, const char *m
     notice("copying %s into the volume %s", fill->point, fill->volume);
     const int fd = open(mark, O_WRONLY | O_CREAT | O_CLOEXEC, MARK_MODE);
     const bool is_marked = fd >= 0 && file_write_all(fd, host, strlen(host)) == 0 && file_sync(fd) == 0;
+    const uint64_t before = fingerprint(fill->point);
     const bool is_copied = is_marked && chmod(mount, S_IRWXU) == 0 && clear_but_mark(mount) == 0 &&
-                           subprocess_run(copy, STDERR_FILENO) == 0 && syncfs(fd) == 0 && unlink(mark) == 0 &&
-                           file_sync_directory(mount) == 0;
+                           subprocess_run(copy, STDERR_FILENO) == 0 && syncfs(fd) == 0;
+    const bool is_complete =
+        is_copied && !refuse_changes(fill->point, before) && unlink(mark) == 0 && file_sync_directory(mount) == 0;
     if (fd >= 0) close(fd);
     free(source);
-    return is_copied ? EXIT_OK : fail(EXIT_FAILED, "cannot copy %s into the volume", fill->point);
+    return is_complete ? EXIT_OK : fail(EXIT_FAILED, "cannot copy %s into the volume", fill->point);
 }
 
 /* The mark names the machine that has the data, because another one would replace that with its own files. */
@@ -116,6 +147,24 @@ static bool unmount(const char *directory, const char *pidfile)
     return true;
 }
 
+/* The child unmounts if this command is killed, because the mount would keep the volume from everybody else. */
+static pid_t start_janitor(const char *directory, const char *pidfile)
+{
+    sigset_t ending, former;
+    sigemptyset(&ending);
+    sigaddset(&ending, SIGTERM);
+    sigprocmask(SIG_BLOCK, &ending, &former);
+    const pid_t child = subprocess_fork(SIGTERM);
+    if (child) {
+        sigprocmask(SIG_SETMASK, &former, NULL);
+        return child;
+    }
+    setsid();
+    closefrom(STDERR_FILENO + 1);
+    sigwait(&ending, &(int){0});
+    _exit(!unmount(directory, pidfile));
+}
+
 /* An exclusive mount lets only one of several machines copy. A command that was killed may have left its own. */
 static int copy_through_mount(const struct fill *fill)
 {
@@ -125,8 +174,10 @@ static int copy_through_mount(const struct fill *fill)
                                 "exclusive,writeback", "--",    source,      directory, NULL};
     int code = EXIT_FAILED;
     mkdir(directory, S_IRWXU);
+    const pid_t janitor = start_janitor(directory, pidfile);
     if (unmount(directory, pidfile) && subprocess_run(line, STDERR_FILENO) == 0) code = copy_files(fill, directory);
     if (!unmount(directory, pidfile)) code = EXIT_FAILED;
+    if (janitor > 0 && kill(janitor, SIGKILL) == 0) subprocess_wait(janitor);
     unlink(pidfile);
     rmdir(directory);
     free(directory);
@@ -158,11 +209,47 @@ static int check_request(struct orders *o, const struct fill *fill)
                 fill->point, owner, fill->volume, root.uid);
 }
 
+/* Packages link to their settings, programs, logs and caches, which each machine has for itself. */
+static bool leads_to_local_data(const char *link, const char *top, char target[PATH_MAX])
+{
+    static const char *const harmless[] = {"/dev", "/etc",     "/proc",      "/run",       "/sys",
+                                           "/tmp", "/usr/lib", "/usr/share", "/var/cache", "/var/log"};
+    struct mount_entry shared;
+    struct stat st;
+    if (mount_table_locate(link, &shared, target)) return false;
+    if (!realpath(link, target) || stat(target, &st) != 0 || !S_ISDIR(st.st_mode)) return false;
+    for (size_t i = 0; i < sizeof harmless / sizeof *harmless; i++)
+        if (kv_path_contains(slice_str(harmless[i]), slice_str(target))) return false;
+    return !kv_path_contains(slice_str(top), slice_str(target));
+}
+
+/* The next machine would run without those files, such as PostgreSQL's log on a second disk. */
+static int refuse_outward_links(const char *top)
+{
+    char target[PATH_MAX];
+    FTS *walk = walk_tree(top);
+    int code = EXIT_OK;
+    for (const FTSENT *e; !code && walk && (e = fts_read(walk));)
+        if (e->fts_info == FTS_SL && leads_to_local_data(e->fts_path, top, target))
+            code = fail(EXIT_FAILED,
+                        "the link %s leads to %s, which would not move; replace it with that directory, or, if all "
+                        "machines share that, remove the link until this command has finished",
+                        text_show(slice_str(e->fts_path)).text, text_show(slice_str(target)).text);
+    if (walk) fts_close(walk);
+    return code;
+}
+
 int fill_prepare(struct orders *o, const struct fill *fill)
 {
     const struct fs_volume_settings settings = {.volume.exclusive = true};
-    const int code = check_request(o, fill);
-    const int err = code || o->service.volume ? 0 : volumes_create(&o->volumes, fill->volume, &settings);
+    int code = check_request(o, fill);
+    const struct kv_service *s = &o->service;
+    if (!code && s->volume && !s->is_standby &&
+        volumes_find(&o->volumes, fill->volume, &(struct fs_attr){0}) == -ENOENT)
+        code = fail(EXIT_FAILED, "%s would be inside the volume /%s; create that directory, or choose another --volume",
+                    fill->volume, text_show(s->key).text);
+    if (!code && !s->count && !s->holder && !s->is_standby) code = refuse_outward_links(fill->point);
+    const int err = code || s->volume ? 0 : volumes_create(&o->volumes, fill->volume, &settings);
     if (!err || err == -EEXIST) return code;
     return fail(EXIT_FAILED, "cannot create the volume %s: %s", fill->volume, volumes_explain(err));
 }

@@ -79,11 +79,29 @@ static int name_unit(struct tie *t, const char *given)
     return EXIT_OK;
 }
 
+/* A socket with Accept=yes starts an instance of a template for each connection. */
+static int check_connections(const char *socket)
+{
+    if (!has_type(socket, ".socket") || strcmp(unit_value(socket, "Accept").text, "yes") != 0) return EXIT_OK;
+    const int length = (int)(strchr(socket, '@') ? strcspn(socket, "@") : strlen(socket) - strlen(".socket"));
+    char *instance = str_printf("%.*s@0.service", length, socket);
+    struct unit_list wholes = {0};
+    unit_list_parse(&wholes, unit_value(instance, "PartOf").text);
+    const bool is_part = unit_list_has(&wholes, socket);
+    unit_list_free(&wholes);
+    free(instance);
+    if (is_part) return EXIT_OK;
+    return fail(EXIT_FAILED,
+                "the connections of %s would stay when the service moves; add PartOf=%s to the section [Unit] with "
+                "`systemctl edit %.*s@.service`",
+                socket, socket, length, socket);
+}
+
 /* What a target merely wants, or a socket or timer starts, would keep running when the service leaves. */
 static int check_unit(const struct tie *t, const char *unit)
 {
     struct unit_list bonds = {0}, wanted = {0};
-    int code = EXIT_OK;
+    int code = check_connections(unit);
     unit_list_parse(&bonds, unit_value(unit, "BindsTo").text);
     for (size_t i = 0; !code && i < bonds.n; i++)
         if (str_starts_with(bonds.v[i], "quorumfs-volume@") &&
@@ -142,6 +160,29 @@ static bool is_system_directory(const char *point)
     return text_word_position("/boot /dev /etc /proc /run /sys /tmp /usr /var /var/lib /var/log", point) >= 0;
 }
 
+/* One volume would hide the other, and get the files of both services. */
+static int refuse_shared_point(const struct tie *t)
+{
+    int code = EXIT_OK;
+    LISTING(directories, UNIT_DIRECTORY);
+    while (!code && listing_next(&directories)) {
+        if (!str_starts_with(directories.name, "quorumfs-volume@") || !has_type(directories.name, ".target.wants"))
+            continue;
+        const char *start = strchr(directories.name, '@') + 1;
+        char *name = str_printf("%.*s", (int)(strlen(start) - strlen(".target.wants")), start);
+        char *point = setting_of(name, MOUNTPOINT), other[PATH_MAX];
+        if (strcmp(name, t->request->name) != 0 && service_resolve_point(point, other) &&
+            (kv_path_contains(slice_str(other), slice_str(t->point)) ||
+             kv_path_contains(slice_str(t->point), slice_str(other))))
+            code =
+                fail(EXIT_FAILED, "the service %s already uses %s; choose another --mountpoint, or add the units to %s",
+                     name, other, name);
+        free(name);
+        free(point);
+    }
+    return code;
+}
+
 static int choose_paths(struct tie *t)
 {
     const struct tie_request *r = t->request;
@@ -156,6 +197,7 @@ static int choose_paths(struct tie *t)
         code = usage_error("service", "--mountpoint needs a directory that only this service uses");
     free(volume);
     free(point);
+    if (!code) code = refuse_shared_point(t);
     const bool is_in_mount = !code && mount_table_find(t->point, &other);
     if (is_in_mount && !t->is_held)
         code = fail(EXIT_FAILED, "%s is in the mount %s; unmount that, or choose another --mountpoint", t->point,
@@ -269,15 +311,18 @@ static int link_unit(const char *name, const char *unit)
     return err;
 }
 
-/* `systemctl disable` would also remove the unit's aliases, and a unit file that is a link. */
-static void untie_from_boot(const char *unit)
+/* `systemctl disable` would also remove the unit's aliases, and a unit file that is a link. A target of the
+ * service itself must still start its parts. */
+static void untie_from_boot(const struct tie *t, const char *unit)
 {
     LISTING(directories, UNIT_DIRECTORY);
     while (listing_next(&directories)) {
+        if (!has_type(directories.name, ".target.wants") || strstr(directories.name, "quorumfs-volume@")) continue;
         char *link = str_printf("%s/%s", directories.name, unit);
-        if (has_type(directories.name, ".target.wants") && !strstr(directories.name, "quorumfs-volume@"))
-            unlinkat(directories.fd, link, 0);
+        char *target = str_printf("%.*s", (int)(strlen(directories.name) - strlen(".wants")), directories.name);
+        if (!unit_list_has(&t->all, target)) unlinkat(directories.fd, link, 0);
         free(link);
+        free(target);
     }
 }
 
@@ -306,7 +351,7 @@ static int install(const struct tie *t)
 
 static int start_contender(const struct tie *t)
 {
-    for (size_t i = 0; i < t->named.n; i++) untie_from_boot(t->named.v[i]);
+    for (size_t i = 0; i < t->all.n; i++) untie_from_boot(t, t->all.v[i]);
     return unit_control("enable --quiet --now", units_contender(t->request->name).text) ? EXIT_OK : EXIT_FAILED;
 }
 

@@ -1,0 +1,65 @@
+#!/usr/bin/env bash
+# limit: 300
+# `service add` refuses a setup that would leave files or connections behind, and its advice helps. If it is killed, it
+# frees the volume.
+# shellcheck disable=SC2016 # The scripts for `on` are expanded on the machines.
+# shellcheck source=tests/real/lib/managers.sh
+. "$TOP/tests/real/lib/managers.sh"
+power_on_with_package
+form_cluster >/dev/null 2>&1
+C=/etc/quorumfs
+install_units "$TOP/packaging"
+for name in db other; do printf '%s\n' '[Service]' 'ExecStart=sleep infinity' >units/$name.service; done
+printf '%s\n' '[Socket]' ListenStream=7001 Accept=yes >units/echo.socket
+printf '%s\n' '[Service]' "ExecStart=sh -c 'exec cat >&0'" StandardInput=socket >units/echo@.service
+for n in 1 2; do start_manager $n; done
+# cp ends with the script /run/after-copy.
+printf '%s\n' '#!/bin/sh' '/bin/cp "$@" && if [ -e /run/after-copy ]; then . /run/after-copy; fi' | install /dev/stdin bin/cp
+ADD="quorumfs service add db db"
+within_machine 1 "mkdir -p /srv/db/base; echo first >/srv/db/base/rows; systemctl start db"
+
+say "a directory that is missing in a volume is refused while the units still run"
+on 1 "quorumfs volume create /apps"
+expect 1 "/apps/db would be inside the volume /apps" within_machine 1 "$ADD --volume /apps/db"
+within_machine 1 "systemctl is-active db"
+
+say "so is a link to files that would stay behind"
+on 1 "mkdir /srv/ssd; echo logged >/srv/ssd/1; cd /srv/db; ln -s ../../ssd base/wal
+    ln -s /etc settings; ln -s base current; ln -s /mnt/quorumfs/apps shared; ln -s /missing dangling"
+expect 1 "the link /srv/db/base/wal leads to /srv/ssd" within_machine 1 "$ADD"
+within_machine 1 "systemctl is-active db"
+on 1 "rm /srv/db/base/wal; mv /srv/ssd /srv/db/base/wal"
+
+say "a write during the copy is not lost"
+on 1 "echo 'echo later >/srv/db/base/rows' >/run/after-copy"
+expect 1 "a program has changed /srv/db during the copy" within_machine 1 "$ADD"
+
+say "a killed command frees the volume"
+on 1 "echo 'quorumfs volume list >/run/volumes; kill -9 \$PPID' >/run/after-copy"
+expect 137 "copying" within_machine 1 "$ADD; true"
+on 1 "grep 'held by' /run/volumes; rm /run/after-copy"
+is_free() { on 1 "quorumfs volume list >/run/volumes; ! grep 'held by' /run/volumes"; }
+until_ok 10 is_free
+expect 0 "^db runs on host1$" within_machine 1 "$ADD"
+expect 0 "^later logged$" on 3 "cat /mnt/quorumfs/db/base/{rows,wal/1} | xargs"
+
+say "two services cannot share a mount point"
+within_machine 2 "$ADD"
+for point in /srv/db /srv/db/base /srv; do
+    expect 1 "the service db already uses /srv/db" within_machine 2 "quorumfs service add other other --mountpoint $point"
+done
+expect 0 "^other runs on host2$" within_machine 2 "quorumfs service add other other --mountpoint /srv/db2"
+
+say "the connections of a socket end with the service"
+expect 1 "add PartOf=echo.socket .*systemctl edit echo@.service" within_machine 1 "quorumfs service add echo echo.socket"
+printf '%s\n' '[Unit]' PartOf=echo.socket >>units/echo@.service
+within_machine 1 "quorumfs service add echo echo.socket"
+expect 0 "^before$" on 3 'exec 3<>/dev/tcp/10.77.0.1/7001; echo before >&3; head -n 1 <&3; quorumfs service stop echo; cat <&3'
+
+say "after a removal, no boot starts a part on the files that are out of date"
+echo '[Unit]' >units/group.target
+printf '%s\n' '[Unit]' PartOf=group.target '[Service]' 'ExecStart=sleep infinity' \
+    '[Install]' 'WantedBy=multi-user.target group.target' >units/part.service
+within_machine 1 "systemctl enable --quiet part; quorumfs service add group group.target; systemctl is-active part"
+within_machine 1 "quorumfs service remove group; systemctl restart multi-user.target"
+is_stopped 1 part
