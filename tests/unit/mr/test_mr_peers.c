@@ -781,7 +781,7 @@ static void outputs_on_a_slow_disk(void **state)
     left = leave_outputs(50);
     assert_int_equal(work(take_over_bit_by_bit), MR_EXIT_FAILED);
     /* The next coordinator looks for them, too, and a standby watches. */
-    struct run r = {.plan.splits_n = 50, .job = {.id = "j", .reducers = 1}, .dir = left};
+    struct run r = {.plan.splits_n = 50, .job = {.id = "j", .map = "cat", .reducers = 1}, .dir = left};
     struct buf why = {0};
     char *path = str_printf("%s/.out.mr-j", test_dir);
     assert_int_equal(mr__jobdir_create(path, in_dir("out"), slice_str("a job"), test_dir, &r.place, &why), 0);
