@@ -103,7 +103,7 @@ def import_volumes(system: TcpQuorumfs, first: int, last: int) -> Counts:
     options: dict[str, object] = {"user_quotas": True, "snapshots": True, "scheduled_snapshots": True,
                                   "exclusive": False}
     options["directories"] = [{"mode": 0o755, "uid": 0, "gid": 0}]
-    rows = [{**options, "path": f"/v{n}"} for n in range(first, last)]
+    rows = [dict(options, path=f"/v{n}") for n in range(first, last)]
     document = {**json.loads((system.root / "none.json").read_text()), "volumes": rows}
     (system.root / "volumes.json").write_text(json.dumps(document))
     return count(system, "$Q volume import <volumes.json", FOLLOWER)
