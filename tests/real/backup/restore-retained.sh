@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 200
+# tier: gate
 # `restore --replace --no-undo` counts on the space of the present files only if no snapshot retains them.
 . "$TOP/tests/real/lib/cluster.sh"
 filesystem "$WORK/small" 400M

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 300
+# tier: gate
 # `restore --replace` returns a volume to a backup, and `volume delete --recursive` removes it. Neither loses what its
 # user has not given up.
 # shellcheck source=tests/real/lib/lib.sh
