@@ -2,29 +2,74 @@
 #include "util/subprocess.h"
 
 #include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <poll.h>
 #include <signal.h>
-#include <spawn.h>
+#include <stdbool.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-int subprocess_run(const char *const *argv, int errors)
+#include "base/base.h"
+#include "util/syscalls.h"
+
+static bool redirect(int source, int target)
 {
-    posix_spawn_file_actions_t actions;
-    posix_spawnattr_t attributes;
+    return source == 0 || dup2(source == SUBPROCESS_NULL ? open("/dev/null", O_RDWR) : source, target) >= 0;
+}
+
+static _Noreturn void execute(const char *const *argv, const struct subprocess_options *o, volatile int *err)
+{
     sigset_t none;
-    pid_t child;
     sigemptyset(&none);
-    posix_spawnattr_init(&attributes);
-    posix_spawnattr_setsigmask(&attributes, &none);
-    posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK);
-    posix_spawn_file_actions_init(&actions);
-    if (errors != STDERR_FILENO) posix_spawn_file_actions_adddup2(&actions, errors, STDERR_FILENO);
-    const int err = posix_spawnp(&child, argv[0], &actions, &attributes, (char *const *)argv, environ);
-    posix_spawn_file_actions_destroy(&actions);
-    posix_spawnattr_destroy(&attributes);
-    return err ? -err : subprocess_wait(child);
+    sigprocmask(SIG_SETMASK, &none, NULL);
+    signal(SIGPIPE, SIG_DFL);
+    if (redirect(o->input, STDIN_FILENO) && redirect(o->output, STDOUT_FILENO) && redirect(o->errors, STDERR_FILENO)) {
+        closefrom(STDERR_FILENO + 1);
+        if (o->enter && o->enter(o->arg)) _exit(EXIT_FAILURE);
+        execvp(argv[0], (char *const *)argv);
+    }
+    *err = -errno;
+    _exit(EXIT_FAILURE);
+}
+
+/* Returns 0 if the child has ended in time. Otherwise it kills the child, and returns a negative errno. */
+static int enforce_limit(pid_t child, uint64_t limit_ms)
+{
+    struct pollfd end = {sys_pidfd_open(child), POLLIN, 0};
+    const long ready = end.fd < 0 ? -1 : TEMP_FAILURE_RETRY(poll(&end, 1, (int)min_u64(limit_ms, INT_MAX)));
+    const int err = ready > 0 ? 0 : ready == 0 ? -ETIMEDOUT : -errno;
+    if (err) kill(child, SIGKILL);
+    if (end.fd >= 0) close(end.fd);
+    return err;
+}
+
+static int await_exit_code(pid_t child, uint64_t limit_ms)
+{
+    const int err = limit_ms ? enforce_limit(child, limit_ms) : 0, status = subprocess_wait(child);
+    if (err || status < 0) return err ? err : status;
+    return WIFEXITED(status) ? WEXITSTATUS(status) : SUBPROCESS_SIGNAL + WTERMSIG(status);
+}
+
+/* The child reports why it cannot start in shared memory, because it closes its descriptors first. */
+int subprocess_run(const char *const *argv, const struct subprocess_options *options)
+{
+    static const struct subprocess_options defaults;
+    struct sigaction on_child;
+    if (!options) options = &defaults;
+    /* A caller that ignores this signal would lose the exit code. */
+    if (sigaction(SIGCHLD, NULL, &on_child) == 0 && on_child.sa_handler == SIG_IGN) signal(SIGCHLD, SIG_DFL);
+    int *err = mmap(NULL, sizeof *err, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    if (err == MAP_FAILED) return -errno;
+    const pid_t child = fork();
+    if (child == 0) execute(argv, options, err);
+    int code = child < 0 ? -errno : await_exit_code(child, options->limit_ms);
+    if (*err) code = *err;
+    munmap(err, sizeof *err);
+    return code;
 }
 
 pid_t subprocess_fork(int signum)

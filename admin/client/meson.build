@@ -13,7 +13,6 @@ cluster_sources = files(
   'host/mount_record.c',
   'host/mount_table.c',
   'host/proc.c',
-  'host/program.c',
   'host/store_request.c',
   'host/stores.c',
   'identities/enroll.c',

@@ -73,7 +73,7 @@ static int refuse_bind_mounts(const char *point, dev_t device)
 /* The helper gives no error number, and has no other usual reason to refuse the mount's owner. */
 static int unmount_as_user(const char *point)
 {
-    const int status = subprocess_run((const char *[]){"fusermount3", "-u", "-q", "--", point, NULL}, STDERR_FILENO);
+    const int status = subprocess_run((const char *[]){"fusermount3", "-u", "-q", "--", point, NULL}, NULL);
     return status > 0 ? -EBUSY : status;
 }
 

@@ -265,10 +265,10 @@ int up_start_mount(const char *dir, const char *point, const struct up_mount *a)
     const char *const argv[] = {self_path(), "mount", "--log", log, "--pidfile", pid, "-o", a->writeback ? "writeback" : "rw",
                                 "-o", a->nowait ? "nowait,quickstat" : "fg", "-o", a->options && a->options[0] ? a->options : "defaults",
                                 dir, point, NULL};
-    const int status = subprocess_run(argv, STDERR_FILENO);
+    const int status = subprocess_run(argv, NULL);
     if (status < 0) return fail(EXIT_FAILED, "cannot start a process: %s", err_text(status));
-    if (!WIFEXITED(status)) return fail(EXIT_FAILED, "the mount process died; see %s", log);
-    return WEXITSTATUS(status);
+    if (status > SUBPROCESS_SIGNAL) return fail(EXIT_FAILED, "the mount process died; see %s", log);
+    return status;
 }
 
 static int now_formed(const char *dir)

@@ -108,7 +108,7 @@ static int copy_marked(const struct fill *fill, const char *mount, const char *m
     const bool is_marked = fd >= 0 && file_write_all(fd, host, strlen(host)) == 0 && file_sync(fd) == 0;
     const uint64_t before = fingerprint(fill->point);
     const bool is_copied = is_marked && chmod(mount, S_IRWXU) == 0 && clear_but_mark(mount) == 0 &&
-                           subprocess_run(copy, STDERR_FILENO) == 0 && syncfs(fd) == 0;
+                           subprocess_run(copy, NULL) == 0 && syncfs(fd) == 0;
     const bool is_complete =
         is_copied && !refuse_changes(fill->point, before) && unlink(mark) == 0 && file_sync_directory(mount) == 0;
     if (fd >= 0) close(fd);
@@ -142,7 +142,7 @@ static int copy_files(const struct fill *fill, const char *mount)
 static bool unmount(const char *directory, const char *pidfile)
 {
     const char *const line[] = {"umount", "--force", "--lazy", "--no-canonicalize", directory, NULL};
-    if (mount_is_at(directory) && subprocess_run(line, STDERR_FILENO) != 0) return false;
+    if (mount_is_at(directory) && subprocess_run(line, NULL) != 0) return false;
     while (pidfile_holder(pidfile)) pause_ms(POLL_MS);
     return true;
 }
@@ -175,7 +175,7 @@ static int copy_through_mount(const struct fill *fill)
     int code = EXIT_FAILED;
     mkdir(directory, S_IRWXU);
     const pid_t janitor = start_janitor(directory, pidfile);
-    if (unmount(directory, pidfile) && subprocess_run(line, STDERR_FILENO) == 0) code = copy_files(fill, directory);
+    if (unmount(directory, pidfile) && subprocess_run(line, NULL) == 0) code = copy_files(fill, directory);
     if (!unmount(directory, pidfile)) code = EXIT_FAILED;
     if (janitor > 0 && kill(janitor, SIGKILL) == 0) subprocess_wait(janitor);
     unlink(pidfile);

@@ -426,7 +426,7 @@ bool attach_upgrade(const struct pod_config *config)
         const char *name = row->point + strlen(directory);
         if (!runs_other_program(config->state, name)) continue;
         const char *const argv[] = {self_path(), "mount", "--upgrade", row->point, NULL};
-        char *problem = child_run(argv, UPGRADE_MS, NULL, NULL);
+        char *problem = child_problem(argv, (struct subprocess_options){.limit_ms = UPGRADE_MS});
         if (!problem) notice("%s: the mount now runs the program of this image", name);
         is_done &= !problem;
         child_report(name, problem);

@@ -1,10 +1,8 @@
 /* child.c - see child.h. */
 #include "daemon/pod/child.h"
 
-#include <signal.h>
 #include <stdlib.h>
 #include <sys/mman.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "admin/client/cluster.h"
@@ -15,46 +13,22 @@
 #include "util/file.h"
 #include "util/text.h"
 
-#define POLL_MS    20U
 #define OUTPUT_MAX 800
 #define REMIND_MS  600000U
 
-static _Noreturn void execute(const char *const *argv, int output, int (*enter)(const char *arg), const char *arg)
-{
-    dup2(output, STDOUT_FILENO);
-    dup2(output, STDERR_FILENO);
-    closefrom(STDERR_FILENO + 1);
-    if (enter && enter(arg)) _exit(EXIT_FAILED);
-    execv(argv[0], (char *const *)argv);
-    _exit(fail(EXIT_FAILED, "cannot run %s: %s", argv[0], err_text(-errno)));
-}
-
-static char *explain(int output, bool was_late)
+char *child_problem(const char *const *argv, struct subprocess_options options)
 {
     char said[OUTPUT_MAX + 1] = "";
+    const int output = options.output = options.errors = memfd_create("output", MFD_CLOEXEC);
+    if (output < 0) return str_printf("cannot start a process: %s", err_text(-errno));
+    const int code = subprocess_run(argv, &options);
     file_read_at(output, said, OUTPUT_MAX, 0);
+    close(output);
+    if (code == 0) return NULL;
+    if (code < 0 && code != -ETIMEDOUT) return str_printf("cannot run %s: %s", argv[0], err_text(code));
     for (char *end; (end = strchr(said, '\n'));) *end = ' ';
     const struct slice text = text_trim(slice_str(said));
-    return str_printf("%s%.*s", was_late ? "it did not finish in time. " : "", (int)text.n, (const char *)text.p);
-}
-
-char *child_run(const char *const *argv, uint64_t limit_ms, int (*enter)(const char *arg), const char *arg)
-{
-    const uint64_t deadline = attempt_now_ms() + limit_ms;
-    const int output = memfd_create("output", MFD_CLOEXEC);
-    const pid_t child = output < 0 ? -1 : fork();
-    int status = -1;
-    bool is_late = false;
-    if (child == 0) execute(argv, output, enter, arg);
-    char *problem = child < 0 ? str_printf("cannot start a process: %s", err_text(-errno)) : NULL;
-    while (child > 0 && waitpid(child, &status, WNOHANG) == 0) {
-        is_late = attempt_now_ms() >= deadline;
-        if (is_late) kill(child, SIGKILL);
-        pause_ms(POLL_MS);
-    }
-    if (!problem && status != 0) problem = explain(output, is_late);
-    if (output >= 0) close(output);
-    return problem;
+    return str_printf("%s%.*s", code < 0 ? "it did not finish in time. " : "", (int)text.n, (const char *)text.p);
 }
 
 char *child_list(const char *const *words, json_t *objects)

@@ -3,12 +3,11 @@
 #define QFS_DAEMON_POD_CHILD_H
 
 #include <jansson.h>
-#include <stdint.h>
-#include <sys/types.h>
 
-/* Runs a program, and kills it at the limit. The problem is its output, on one line. If `enter` is set, the new process
- * calls it first, and ends unless it returns 0. */
-char *child_run(const char *const *argv, uint64_t limit_ms, int (*enter)(const char *arg), const char *arg);
+#include "util/subprocess.h"
+
+/* Calls subprocess_run(). If the program fails, the problem is its output, on one line. */
+char *child_problem(const char *const *argv, struct subprocess_options options);
 /* Runs kubectl, and appends the items of the list that it prints. */
 char *child_list(const char *const *words, json_t *objects);
 

@@ -178,7 +178,8 @@ static char *objection_to_stop(const struct controller *c, const json_t *objects
                           "To accept that, repeat `helm upgrade` with --set allowPause=true");
     snprintf(number, sizeof number, "%" PRIu64, id);
     const char *const argv[] = {self_path(), "member", "ok-to-stop", number, "-C", POD_MEMBER, NULL};
-    return verdict == DUTIES_RESTART_NOW ? NULL : child_run(argv, COMMAND_MS, NULL, NULL);
+    return verdict == DUTIES_RESTART_NOW ? NULL
+                                         : child_problem(argv, (struct subprocess_options){.limit_ms = COMMAND_MS});
 }
 
 static char *upgrade(const struct controller *c, const json_t *objects)
@@ -200,7 +201,7 @@ static char *upgrade(const struct controller *c, const json_t *objects)
 static char *apply(const char *command, const char *value)
 {
     const char *const argv[] = {self_path(), command, value, "-C", POD_MEMBER, NULL};
-    return value ? child_run(argv, COMMAND_MS, NULL, NULL) : NULL;
+    return value ? child_problem(argv, (struct subprocess_options){.limit_ms = COMMAND_MS}) : NULL;
 }
 
 /* A standby may rely on the period of --every, so that stays. Without a value, only a cluster that has never had a

@@ -176,5 +176,5 @@ static int enter(const char *root)
 
 char *host_run(const char *root, const char *const *argv, uint64_t limit_ms)
 {
-    return child_run(argv, limit_ms, enter, root);
+    return child_problem(argv, (struct subprocess_options){.limit_ms = limit_ms, .enter = enter, .arg = root});
 }

@@ -105,10 +105,10 @@ int job_mount(const struct service_setup *s, struct job_news *news)
         char *source = str_printf("%s:%s", s->cluster, s->volume);
         const char *const line[] = {
             program_invocation_name, "mount", "--pidfile", pidfile.path, "-o", options, "--", source, s->point, NULL};
-        const int status = subprocess_run(line, STDERR_FILENO);
+        const int status = subprocess_run(line, NULL);
         free(options);
         free(source);
-        if (status) return status > 0 && WEXITSTATUS(status) == EXIT_USAGE ? EXIT_USAGE : EXIT_FAILED;
+        if (status) return status == EXIT_USAGE ? EXIT_USAGE : EXIT_FAILED;
         if (file_replace(runtime_file(s, "mounted").path, slice_str(""), FILE_MODE)) return EXIT_FAILED;
         news->is_mounted = true;
     }
@@ -121,7 +121,7 @@ int job_mount(const struct service_setup *s, struct job_news *news)
 static bool abort_mount(const struct service_setup *s)
 {
     const char *const line[] = {"umount", "--force", "--lazy", "--no-canonicalize", s->point, NULL};
-    return runtime_has(s, "mounted") && top_at(s->point) == TOP_QUORUMFS && subprocess_run(line, STDERR_FILENO) == 0;
+    return runtime_has(s, "mounted") && top_at(s->point) == TOP_QUORUMFS && subprocess_run(line, NULL) == 0;
 }
 
 int job_unmount(const struct service_setup *s, struct job_news *news)

@@ -1,13 +1,15 @@
 /* kubectl.c - see kubectl.h. */
 #include "daemon/volume/kubectl.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "admin/client/host/program.h"
+#include "base/base.h"
 #include "base/format.h"
 #include "util/file.h"
+#include "util/subprocess.h"
 #include "util/text.h"
 
 #define WORDS_MAX   24U
@@ -43,8 +45,10 @@ static int execute(const char *kubeconfig, const char *const *words, const int f
         check(count + 1 < WORDS_MAX);
         argv[count++] = *words;
     }
-    int status = program_run(argv + 1, fds[STDIN_FILENO], fds[STDOUT_FILENO], fds[STDERR_FILENO]);
-    return status == -ENOENT ? program_run(argv, fds[STDIN_FILENO], fds[STDOUT_FILENO], fds[STDERR_FILENO]) : status;
+    const struct subprocess_options streams = {
+        .input = fds[STDIN_FILENO], .output = fds[STDOUT_FILENO], .errors = fds[STDERR_FILENO]};
+    const int status = subprocess_run(argv + 1, &streams);
+    return status == -ENOENT ? subprocess_run(argv, &streams) : status;
 }
 
 static struct buf contents_of(int fd)

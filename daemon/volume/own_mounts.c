@@ -209,7 +209,7 @@ static int run_mount(const struct own_mount *m, const json_t *how, int messages)
     const char *options = json_is_true(json_object_get(how, "Writeback")) ? OPTIONS ",writeback" : OPTIONS;
     const char *source = json_string_value(json_object_get(how, "Source"));
     const char *const argv[] = {program, "mount", "-o", options, "--", source, m->point, NULL};
-    const int status = subprocess_run(argv, messages);
+    const int status = subprocess_run(argv, &(struct subprocess_options){.errors = messages});
     if (status < 0) dprintf(messages, "cannot run %s: %s", program, err_text(status));
     return status;
 }

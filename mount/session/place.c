@@ -65,7 +65,7 @@ bool mount_is_at(const char *point)
 
 static bool run_helper(const char *point)
 {
-    return subprocess_run((const char *[]){HELPER, "-u", "-q", "-z", "--", point, NULL}, STDERR_FILENO) == 0;
+    return subprocess_run((const char *[]){HELPER, "-u", "-q", "-z", "--", point, NULL}, NULL) == 0;
 }
 
 /* Of the uppermost mount at `point`; its process is not asked. */

@@ -15,6 +15,7 @@
 #include "daemon/volume/protocol.h"
 #include "util/file.h"
 #include "util/mounts.h"
+#include "util/subprocess.h"
 
 enum { DEVICE = 70, FORMER_DEVICE };
 /* No process has these ids. The first receives the host's mounts, and the last has kept the copy of an earlier mount.
@@ -31,7 +32,7 @@ static struct {
 /* NOLINTBEGIN(clang-diagnostic-reserved-identifier): the linker requires these names */
 struct attempt __wrap_attempt_call(const struct driver *d, enum driver_verb verb, const json_t *request, uint64_t ms);
 int __wrap_slow_links_mount(struct slow_links *links, const char *point);
-int __wrap_subprocess_run(const char *const *argv, int errors);
+int __wrap_subprocess_run(const char *const *argv, const struct subprocess_options *options);
 dev_t __wrap_mount_device(const char *point);
 void __wrap_mount_abort(const char *point, dev_t device);
 int __wrap_mount_ask(const char *point, unsigned ms);
@@ -47,7 +48,7 @@ struct attempt __wrap_attempt_call(const struct driver *d, enum driver_verb verb
 int __wrap_slow_links_mount(struct slow_links *links, const char *point) { return 0; }
 
 /* The last argument of the mount command is the mount point. */
-int __wrap_subprocess_run(const char *const *argv, int errors)
+int __wrap_subprocess_run(const char *const *argv, const struct subprocess_options *options)
 {
     while (argv[1]) argv++;
     snprintf(host.point, sizeof host.point, "%s", *argv);
