@@ -1,8 +1,9 @@
 /* hard_disk.c - a model of a hard disk, served from memory as a file for a loop device.
  *
- * usage: hard_disk FILE MIB
+ * usage: hard_disk FILE MIB [FLUSH_US]
  *
- * It mounts itself over FILE and serves one request at a time. The attribute user.counters has its figures. */
+ * It mounts itself over FILE and serves one request at a time. The attribute user.counters has its figures.
+ * With FLUSH_US, a flush takes that long, and nothing else takes any time. */
 #define FUSE_USE_VERSION 31
 #include <errno.h>
 #include <fuse.h>
@@ -23,11 +24,13 @@ enum {
 static struct {
     char *contents;
     int64_t size, head, requests, seeks, written, busy_us, slept_us;
+    int64_t only_flush_us;
 } disk;
 
 static void work(int64_t us)
 {
     disk.requests++;
+    if (disk.only_flush_us) return;
     disk.busy_us += us;
     if (disk.busy_us - disk.slept_us < SLEEP_MIN_US) return;
     usleep((useconds_t)(disk.busy_us - disk.slept_us));
@@ -67,6 +70,7 @@ static int on_write(const char *path, const char *buffer, size_t bytes, off_t of
 static int on_fsync(const char *path, int only_data, struct fuse_file_info *file)
 {
     work(FLUSH_US);
+    if (disk.only_flush_us) usleep((useconds_t)disk.only_flush_us);
     return 0;
 }
 
@@ -97,10 +101,11 @@ int main(int argc, char **argv)
                                                       .read = on_read,
                                                       .write = on_write,
                                                       .fsync = on_fsync};
-    disk.size = argc == 3 ? strtoll(argv[2], NULL, 10) << 20 : 0;
+    disk.size = argc == 3 || argc == 4 ? strtoll(argv[2], NULL, 10) << 20 : 0;
+    disk.only_flush_us = argc == 4 ? strtoll(argv[3], NULL, 10) : 0;
     disk.contents = disk.size > 0 ? calloc(1, (size_t)disk.size) : NULL;
     if (!disk.contents) {
-        fputs("usage: hard_disk FILE MIB, with as much free memory\n", stderr);
+        fputs("usage: hard_disk FILE MIB [FLUSH_US], with as much free memory\n", stderr);
         return 2;
     }
     char foreground[] = "-f", one_thread[] = "-s";

@@ -14,7 +14,7 @@ from pathlib import Path
 
 from .quorumfs import OLD_MODES, Quorumfs
 from .report import markdown
-from .system import Process, Settings, is_mounted, load_result, run, stop
+from .system import Process, Settings, System, is_mounted, load_result, run, stop
 
 MIB = 2**20
 WRITE_BYTES = 128 * 1024
@@ -30,6 +30,22 @@ ROW_BYTES = 1000
 Cost = dict[str, float]
 
 
+def plug(system: System, point: Path, *model: int) -> None:
+    """Mounts ext4 on a new disk. `model` has the further arguments of bench/hard_disk."""
+    image = point.with_suffix(".image")
+    image.touch()
+    point.mkdir()
+    system.spawn(system.settings.build / "bench/hard_disk", image, max(4096, int(4096 * system.settings.scale)), *model)
+    system.wait_for("the disk", lambda: is_mounted(image))
+    run("mkfs.ext4", "-qF", "-E", "nodiscard,lazy_itable_init,lazy_journal_init", image)
+    run("mount", "-t", "ext4", "-o", "loop,noinit_itable,no_prefetch_block_bitmaps", image, point)
+    system.cleanup.callback(run, "umount", point)
+    # A loop device keeps the read-ahead of its last user, which can halve the seeks.
+    device = run("findmnt", "-no", "SOURCE", point).strip()
+    system.cleanup.callback(run, "blockdev", "--setra", run("blockdev", "--getra", device).strip(), device)
+    run("blockdev", "--setra", READ_AHEAD_SECTORS, device)
+
+
 class Cluster(Quorumfs):
     ssd_cache: str | None = "off"   # None is the node's default
 
@@ -38,22 +54,8 @@ class Cluster(Quorumfs):
 
     def start(self) -> None:
         for node in STORAGE_NODES:
-            self.plug(self.disk(node))
+            plug(self, self.disk(node))
         super().start()
-
-    def plug(self, point: Path) -> None:
-        image = point.with_suffix(".image")
-        image.touch()
-        point.mkdir()
-        self.spawn(self.settings.build / "bench/hard_disk", image, max(4096, int(4096 * self.settings.scale)))
-        self.wait_for("the disk", lambda: is_mounted(image))
-        run("mkfs.ext4", "-qF", "-E", "nodiscard,lazy_itable_init,lazy_journal_init", image)
-        run("mount", "-t", "ext4", "-o", "loop,noinit_itable,no_prefetch_block_bitmaps", image, point)
-        self.cleanup.callback(run, "umount", point)
-        # A loop device keeps the read-ahead of its last user, which can halve the seeks.
-        device = run("findmnt", "-no", "SOURCE", point).strip()
-        self.cleanup.callback(run, "blockdev", "--setra", run("blockdev", "--getra", device).strip(), device)
-        run("blockdev", "--setra", READ_AHEAD_SECTORS, device)
 
     def start_node(self, node: int) -> Process:
         role = ["--store", self.disk(node) / "store"] if node in STORAGE_NODES else ["--witness"]
