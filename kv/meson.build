@@ -203,7 +203,6 @@ kv_sources = files(
   'store/space/payers.c',
   'store/space/trial.c',
   'store/space/volumes.c',
-  'store/standbys/segments.c',
   'store/standbys/site.c',
   'store/standbys/standby.c',
   'store/standbys/standby_list.c',

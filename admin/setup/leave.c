@@ -8,12 +8,55 @@
 #include "admin/client/files.h"
 #include "admin/client/identities/revocation.h"
 #include "admin/setup/membership.h"
-#include "admin/setup/rejoin.h"
+#include "admin/client/address.h"
+#include "admin/client/identities/enroll.h"
+#include "base/format.h"
+#include "util/text.h"
 #include "admin/setup/setup.h"
 #include "admin/setup/clone.h"
 #include "admin/setup/unmount.h"
 #include "io/disk/store.h"
 #include "mount/mount.h"
+
+/* Only the certificate says whether the machine is confined to a volume. */
+static bool find_grant(const struct machine *m, struct token_grant *out)
+{
+    struct identity own = {0};
+    struct buf why = {0};
+    bool known = m->role >= ROLE_ADMIN || io_identity_check(machine_identity(m->dir, m->role).text, &own, &why) == 0;
+    buf_free(&why);
+    *out = token_grant_of(m->role, own.volume);
+    return known;
+}
+
+static void put_mount_options(struct buf *out, const struct machine *m)
+{
+    if (m->mount[0]) text_shell_option(out, "--mount", m->mount);
+    if (m->mount_options[0]) text_shell_option(out, "--mount-options", m->mount_options);
+    if (m->writeback) buf_printf(out, MACHINE_WRITEBACK);
+}
+
+static void put_node_options(struct buf *out, const struct machine *m)
+{
+    if (!address_is_missing(m->node.addr)) text_shell_option(out, "--address", m->node.addr);
+    if (m->http[0] && !address_is_missing(m->http)) text_shell_option(out, "--http", m->http);
+    if (m->data_given) text_shell_option(out, "--data", m->data);
+    for (unsigned i = 0; i < m->stores.n; i++) text_shell_option(out, "--store", m->stores.path[i]);
+}
+
+/* The addresses and disks in the settings of a copy are those of its original. */
+static void print_steps_to_rejoin(const struct machine *m, const struct token_grant *grant)
+{
+    struct buf join = {0};
+    buf_printf(&join, "quorumfs join%s%s%s", machine_option(m).text, m->witness ? " --witness" : "",
+               m->no_mount ? " --no-mount" : "");
+    if (!m->no_mount) put_mount_options(&join, m);
+    if (m->node.id && !m->is_copy) put_node_options(&join, m);
+    printf("To join again with the same role, run the first command on a member%s, and the second one here:\n"
+           "    %s\n    %s\n",
+           m->system ? "" : " (with its --dir)", token_command_for(grant).text, (const char *)join.p);
+    buf_free(&join);
+}
 
 static bool may_be_member(const struct machine *m)
 {
@@ -148,7 +191,7 @@ int setup_leave(const char *dir, bool force, bool dry_run)
                     "%s was not set up by `quorumfs init` or `join`; to remove a node, use `quorumfs member remove`",
                     machine_subject(&m));
     struct token_grant grant;
-    bool knows_grant = rejoin_find_grant(&m, &grant);
+    bool knows_grant = find_grant(&m, &grant);
     if (m.stage < STAGE_LEAVING) code = kept_pages_check_machine(m.dir, force);
     if (!code && dry_run)
         code = preview(&m, force);
@@ -159,6 +202,6 @@ int setup_leave(const char *dir, bool force, bool dry_run)
     if (dry_run) return code;
     if (!code) printf("left the cluster%s%s\n", m.node.id ? "; the data stays in " : "", m.node.id ? m.data : "");
     for (unsigned i = 0; !code && i < m.stores.n; i++) printf("the store %s is kept too\n", m.stores.path[i]);
-    if (!code && knows_grant) rejoin_print_steps(&m, &grant);
+    if (!code && knows_grant) print_steps_to_rejoin(&m, &grant);
     return code;
 }

@@ -11,7 +11,6 @@ setup_sources = files(
   'identities.c',
   'leave.c',
   'membership.c',
-  'rejoin.c',
   'replace.c',
   'network.c',
   'node_conf.c',
