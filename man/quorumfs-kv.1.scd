@@ -21,6 +21,9 @@ old value. The new file has the same owner, mode, flags, ACL and extended attrib
 has hard links or is locked, it is overwritten in place instead. That can also happen for a while after a program on
 a mount has unlocked the file.
 
+A bind mount of the file and an inotify watch of the file also stay with the old one. Bind or watch its directory instead, or
+give *--in-place*. A key in an immutable or append-only directory needs *--in-place* too.
+
 # COMMANDS
 
 *kv get* _KEY_

@@ -96,6 +96,9 @@ joins restores the third copy. If it lacks the space, *join* warns, and the clus
 	admin can also administer the cluster. The command needs the role admin. With *--volume*, the
 	machine mounts only that volume, and its default role is read-write.
 
+	Standard output has the token and nothing else, so a script can run *quorumfs token create | ssh host2 quorumfs join*.
+	Do not take tokens from the output of *init*, whose wording can change.
+
 *token create --replace* _MEMBER_ [*--with-stores*]
 	Print a token whose node takes the place of a member. See guides/replace-a-machine.md. Add *--with-stores* if you
 	will move the old member's data disks to the new machine, and name them with *join --store*.
