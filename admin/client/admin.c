@@ -155,6 +155,32 @@ int admin_move(struct admin *j, uint64_t id, const char *addr)
     return code;
 }
 
+/* A leader that is asked to transfer the leadership to itself pins it. */
+static int pin(struct admin *j, uint64_t id, struct buf *why)
+{
+    if (ask_leader(j, KV_ADMIN_TRANSFER, id, NULL, why) != -EALREADY)
+        return fail(EXIT_FAILED, "node %llu took over, but the leader changed again; repeat the command",
+                    (unsigned long long)id);
+    admin_say(j, id, slice_str("leads"));
+    return EXIT_OK;
+}
+
+int admin_unpin(struct admin *j)
+{
+    struct buf why = {0};
+    const struct node_facts *leader = &j->f.nodes[j->f.leader];
+    const uint64_t id = leader->member.id;
+    /* A leader of the previous release has no pin, and would not understand the request. */
+    int err = leader->status.pinned.known ? ask_leader(j, KV_ADMIN_UNPIN, 0, NULL, &why) : 0, code = EXIT_OK;
+    if (err)
+        code = fail(err == -ETIMEDOUT ? EXIT_UNREACHABLE : EXIT_FAILED, "the leadership was not unpinned: %.*s",
+                    (int)why.n, (const char *)why.p);
+    else
+        admin_say(j, id, slice_str("is not pinned"));
+    buf_free(&why);
+    return code;
+}
+
 int admin_transfer(struct admin *j, uint64_t id)
 {
     struct buf why = {0};
@@ -171,7 +197,7 @@ int admin_transfer(struct admin *j, uint64_t id)
             code = fail(EXIT_FAILED, "leadership was not transferred to node %llu: node %llu was elected",
                         (unsigned long long)id, (unsigned long long)leads);
         else
-            admin_say(j, leads, slice_str("leads"));
+            code = pin(j, leads, &why);
     }
     buf_free(&why);
     return code;

@@ -4,22 +4,47 @@
 #include "kv/server/identities/access.h"
 #include "kv/server/cluster/clients.h"
 #include "kv/store/cluster/eras.h"
+#include "raft/handover.h"
+
+#define HEIR_CHECK_NS (10 * NS_PER_MS) /* A transfer can fail without a change of the role. */
 
 struct kv__sender {
     struct buf out;
     uint64_t logged_at; /* when a refusal was last logged */
     uint32_t unlogged;  /* refusals since then */
     void (*on_close)(struct kv__conn *c);
+    struct timer redirects; /* that wait for the outcome of a transfer */
+    bool holds_redirects;
 };
+
+static void release_redirects(struct timer *timer)
+{
+    struct kv_server *s = timer->arg;
+    s->sender->holds_redirects = false;
+    list_for_each_safe(link, next, &s->conns)
+    {
+        struct kv__conn *c = container_of(link, struct kv__conn, link);
+        c->refs++;
+        if (c->away) kv__send_redirect(c, 0);
+        kv__conn_unref(c);
+    }
+}
+
+void kv__sender_role_changed(struct kv_server *s)
+{
+    if (s->sender->holds_redirects) clock_arm(s->clock, &s->sender->redirects, 0);
+}
 
 void kv__sender_init(struct kv_server *s, void (*on_close)(struct kv__conn *c))
 {
     s->sender = xcalloc(1, sizeof *s->sender);
     s->sender->on_close = on_close;
+    s->sender->redirects = (struct timer){.fire = release_redirects, .arg = s};
 }
 
 void kv__sender_free(struct kv_server *s)
 {
+    clock_disarm(s->clock, &s->sender->redirects);
     buf_free(&s->sender->out);
     free(s->sender);
 }
@@ -123,6 +148,12 @@ void kv__send_redirect(struct kv__conn *c, uint64_t id)
 {
     struct kv_server *s = c->server;
     c->away = true;
+    if (s->node && node_awaits_heir(s->node)) {
+        if (!s->sender->holds_redirects)
+            clock_arm(s->clock, &s->sender->redirects, clock_now(s->clock) + HEIR_CHECK_NS);
+        s->sender->holds_redirects = true;
+        return;
+    }
     struct raft_member m = {0};
     bool known = s->leader && s->node && node_member(s->node, s->leader, &m);
     kv__redirect_encode(id, known ? m.id : 0, slice_str(known ? m.addr : ""), kv__out(c));

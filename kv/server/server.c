@@ -164,6 +164,7 @@ static void sm_role(void *arg, enum raft_role role, uint64_t term, uint64_t lead
     s->term = term;
     s->leader = leader;
     kv__advice_update(s);
+    kv__sender_role_changed(s);
     kv__place_role(s->place, leads, leader != 0);
     if (won) {
         kv__times_elected(s);

@@ -634,6 +634,7 @@ int node_new(struct disk *disk, struct net *net, struct clock *clock, const stru
     node__ckpt_init(n);
     node__relay_init(n);
     node__links_init(n);
+    node__handover_init(n);
     n->cfg.log.cb = (struct log_callbacks){.arg = n,
                                            .persisted = log_persisted,
                                            .hard_persisted = log_hard_persisted,
@@ -656,6 +657,7 @@ int node_new(struct disk *disk, struct net *net, struct clock *clock, const stru
         data_free(n->data);
         if (n->log) log_close(n->log);
         node__links_free(n);
+        node__handover_free(n);
         free(n);
         *out = NULL;
         return err;
@@ -709,6 +711,7 @@ void node_free(struct node *n)
     node__peers_stop(n);
     node__relay_free(n);
     node__links_free(n);
+    node__handover_free(n);
     data_free(n->data);
     log_close(n->log); /* a start that failed behind us (the address is in use): nothing is under way yet */
     raft_free(n->core);
@@ -784,13 +787,6 @@ uint64_t node_gross_room(const struct node *n)
 bool node_majority_has_room(const struct node *n) { return raft_majority_has_room(n->core); }
 
 uint64_t node_room_step(const struct node *n) { return n->cfg.log.segment_bytes; }
-
-void node_transfer(struct node *n, uint64_t to)
-{
-    struct raft_event ev = event(n, RAFT_EV_TRANSFER);
-    ev.peer = to;
-    node__step(n, &ev);
-}
 
 uint64_t node_cluster(const struct node *n) { return n->cluster_id; }
 

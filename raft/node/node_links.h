@@ -2,7 +2,6 @@
 #ifndef QFS_RAFT_NODE_LINKS_H
 #define QFS_RAFT_NODE_LINKS_H
 
-#include "base/backoff.h"
 #include "raft/links.h"
 #include "raft/links/backlog.h"
 #include "raft/links/channel.h"
@@ -17,13 +16,6 @@ struct peer_link {
     enum link_state logged;
 };
 
-struct node_handover {
-    uint64_t term, at;    /* of the last attempt */
-    unsigned ticks;       /* consecutive ones at which another member had better links */
-    uint64_t forced_term; /* If this node still leads in that term, it steps down. */
-    struct backoff pause;
-};
-
 /* ---- node_links.c ---- */
 void node__links_init(struct node *n);
 void node__links_free(struct node *n);
@@ -35,7 +27,11 @@ void node__link_traits(struct peer *p); /* passes them to the core */
 void node__link_connected(struct peer *p);
 
 /* ---- node_handover.c ---- */
+void node__handover_init(struct node *n);
+void node__handover_free(struct node *n);
 void node__handover_tick(struct node *n);
+/* Whether the leader is timing a follower (lone_writer.h). No entry may be held back meanwhile. */
+bool node__handover_has_trial(const struct node *n);
 /* The member has a second connection under this node's id (clones.h). */
 void node__handover_from_clone(struct node *n, uint64_t challenger);
 

@@ -196,7 +196,7 @@ struct node {
     struct relay relay;
     struct links *links;
     struct timer links_timer;
-    struct node_handover handover;
+    struct node_handover *handover;
     struct snap_in in;
     struct node_offers offers;
     uint64_t refused, refused_until;    /* that node was refused and will come again: until then it is not said once more */
