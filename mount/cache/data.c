@@ -105,20 +105,41 @@ void cache__data_truncate(struct cache *c, uint64_t ino, uint64_t size)
     if (size == 0) cache__pattern_forget(&c->patterns, ino);
 }
 
-static void written(struct cache *c, uint64_t ino, uint64_t off, struct slice data)
-{
-    const struct entry *e = cache__find(c, ino);
-    if (!e || e->level == KV_LEASE_NONE) return;
-    c->data_used = c->now;
-    discard_fetches(c, ino, off, off + data.n);
-    cache__ranges_write(&c->data, ino, off, data, off < KEPT_START || data.n <= KEPT_WRITE_MAX);
-}
-
-void cache__data_changed(struct cache *c, const struct kv_op *op, const struct kv_reply *reply)
+struct fs_attr cache__data_before(const struct cache *c, const struct kv_op *op)
 {
     const struct kv_file_effect effect = kv_file_effect_of(op);
-    if (op->code == KV_WRITE)
-        written(c, op->ino, reply->off, op->data);
-    else if (effect.first < effect.end)
-        cache__data_truncate(c, effect.ino, effect.first);
+    struct fs_attr attr;
+    return effect.contents && fs_getattr(c->fs, effect.ino, &attr) == 0 ? attr : (struct fs_attr){0};
+}
+
+/* A file that grows has zeros from its old end up to the new data. The versions prove that the old end is known. */
+static void note_hole(struct cache *c, const struct kv_op *op, const struct fs_attr *before,
+                      const struct kv_reply *reply)
+{
+    if (!before->ino || reply->attr.version != before->version + 1) return;
+    uint64_t off = before->size, end = reply->attr.size;
+    if (op->code == KV_WRITE) end = min_u64(end, reply->off);
+    if (op->code == KV_COPY_RANGE) end = min_u64(end, op->off2);
+    if (op->code == KV_FALLOCATE && op->flags & (FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE)) {
+        off = min_u64(off, op->off);
+        end = min_u64(end, op->off + op->len);
+    }
+    if (off >= end) return;
+    cache__data_truncate(c, before->ino, off);
+    cache__ranges_add_hole(&c->data, before->ino, off, end);
+}
+
+void cache__data_changed(struct cache *c, const struct kv_op *op, const struct fs_attr *before,
+                         const struct kv_reply *reply)
+{
+    const struct kv_file_effect effect = kv_file_effect_of(op);
+    if (op->code != KV_WRITE && effect.first < effect.end) cache__data_truncate(c, effect.ino, effect.first);
+    const struct entry *e = effect.contents ? cache__find(c, effect.ino) : NULL;
+    if (!e || e->level == KV_LEASE_NONE) return;
+    c->data_used = c->now;
+    note_hole(c, op, before, reply);
+    if (op->code != KV_WRITE) return;
+    const bool is_kept = reply->off < KEPT_START || op->data.n <= KEPT_WRITE_MAX;
+    discard_fetches(c, op->ino, reply->off, reply->off + op->data.n);
+    cache__ranges_write(&c->data, op->ino, reply->off, op->data, is_kept);
 }

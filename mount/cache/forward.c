@@ -204,8 +204,9 @@ static void take_outcome(struct request *r, const struct kv_reply *reply)
     cache__stream_measure(c, r->sent, r->op.data.n - r->savings);
     if (r->traffic == TRAFFIC_LARGE) cache__gaps_committed(c->requests.gaps, c->stream.pace, r->sent);
     if (removes_names(&r->op)) settle_loans(r, reply->update);
+    const struct fs_attr before = cache__data_before(c, &r->op);
     cache__apply_update(c, reply->update, r->sent.time);
-    cache__data_changed(c, &r->op, reply);
+    cache__data_changed(c, &r->op, &before, reply);
     cache__note_rewrite(c, &r->op, reply);
     if (r->op.code == KV_RENAME) note_new_names(r);
     if (kv_created(&r->op, reply))

@@ -236,6 +236,7 @@ static void execute(const struct footprint *f, const struct kv_op *op, enum cach
     /* The store applies the change with exactly this time, so programs never see a timestamp change afterwards. */
     int64_t time = cache__wall_next(&c->wall, c->now, clock_wall(c->clock), kv_client_leader_time(c->client));
     uint64_t removable = removable_weight(f, op);
+    const struct fs_attr before = cache__data_before(c, op);
     kv_replica_change(c->replica, op, c->epoch.next_ino, time, reply);
     if (reply->status < 0) return;
     uint64_t created = kv_created(op, reply);
@@ -255,7 +256,7 @@ static void execute(const struct footprint *f, const struct kv_op *op, enum cach
         cache__seen_at(c, e, op->ino, op->name);
         mark_changed(c, e, chunk);
     }
-    cache__data_changed(c, op, reply);
+    cache__data_changed(c, op, &before, reply);
     note_names(f, op);
     for (unsigned i = 0; i < f->n; i++) cache__limit_listing(c, f->entry[i]);
 }

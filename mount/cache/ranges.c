@@ -13,7 +13,7 @@ struct range {
     size_t length, capacity;
     uint64_t served, used; /* bytes read from it, and the time of the last read */
     bool reused;
-    uint8_t *bytes;
+    uint8_t *bytes; /* NULL for a hole */
 };
 
 static uint64_t end_of(const struct range *r) { return r->off + r->length; }
@@ -116,10 +116,28 @@ static void append(struct ranges *rs, struct range *r, struct slice data)
     move_to_back(rs, r);
 }
 
+void cache__ranges_add_hole(struct ranges *rs, uint64_t ino, uint64_t off, uint64_t end)
+{
+    check(off < end && !at_or_after(rs, ino, off));
+    range_new(rs, ino, off)->length = end - off;
+}
+
+/* Forgets the part of a hole that lies in [off, end). */
+static void cut_hole(struct ranges *rs, struct range *hole, uint64_t off, uint64_t end)
+{
+    if (end < end_of(hole)) range_new(rs, hole->ino, end)->length = end_of(hole) - end;
+    hole->length = off - hole->off;
+    if (hole->length == 0) range_free(rs, hole);
+}
+
 /* Writes as much as falls into one range or one gap, and returns how much that is. */
 static size_t write_part(struct ranges *rs, uint64_t ino, uint64_t off, struct slice data, bool fill)
 {
     struct range *before = at_or_before(rs, ino, off);
+    if (before && off < end_of(before) && !before->bytes) {
+        cut_hole(rs, before, off, off + data.n);
+        before = at_or_before(rs, ino, off);
+    }
     if (before && off < end_of(before)) {
         data.n = min_u64(data.n, end_of(before) - off);
         memcpy(before->bytes + (off - before->off), data.p, data.n);
@@ -127,7 +145,7 @@ static size_t write_part(struct ranges *rs, uint64_t ino, uint64_t off, struct s
     }
     const struct range *after = at_or_after(rs, ino, off);
     if (after) data.n = min_u64(data.n, after->off - off);
-    bool extends = before && end_of(before) == off && before->length + data.n <= GROW_MAX;
+    bool extends = before && before->bytes && end_of(before) == off && before->length + data.n <= GROW_MAX;
     if (fill) append(rs, extends ? before : range_new(rs, ino, off), data);
     return data.n;
 }
@@ -154,11 +172,14 @@ struct slice cache__ranges_read(struct ranges *rs, uint64_t ino, uint64_t off, u
     for (uint64_t at = off; at < end;) {
         struct range *r = at_or_before(rs, ino, at);
         check(r && at < end_of(r));
-        struct slice part = slice_of(r->bytes + (at - r->off), min_u64(end, end_of(r)) - at);
-        note_served(rs, r, part.n, now);
-        if (part.n == end - off) return part;
-        put_bytes(&rs->joined, part);
-        at += part.n;
+        const size_t n = min_u64(end, end_of(r)) - at;
+        note_served(rs, r, n, now);
+        if (r->bytes && n == end - off) return slice_of(r->bytes + (at - r->off), n);
+        if (r->bytes)
+            buf_append(&rs->joined, r->bytes + (at - r->off), n);
+        else
+            memset(buf_extend(&rs->joined, n), 0, n);
+        at += n;
     }
     return buf_slice(&rs->joined);
 }

@@ -1,4 +1,4 @@
-/* ranges.h - cached file data: byte ranges that do not overlap.
+/* ranges.h - cached file data: byte ranges that do not overlap. A hole is a range without bytes.
  *
  * A range counts as reused once it has served more bytes than it holds. Other ranges are evicted first, so a scan of
  * many files does not displace the data that programs keep reading. Ranges that a long stream has passed go before all
@@ -24,8 +24,10 @@ struct ranges {
 
 void cache__ranges_init(struct ranges *rs, const struct cache_allocator *blocks);
 void cache__ranges_free(struct ranges *rs);
-/* Overwrites the cached parts of [off, off + data.n). With `fill`, it also stores the other parts. */
+/* Overwrites the cached bytes of [off, off + data.n), and forgets its holes. With `fill`, it stores all of `data`. */
 void cache__ranges_write(struct ranges *rs, uint64_t ino, uint64_t off, struct slice data, bool fill);
+/* Notes that [off, end) has only zeros. Nothing may be cached from `off` on. */
+void cache__ranges_add_hole(struct ranges *rs, uint64_t ino, uint64_t off, uint64_t end);
 /* The first offset in [off, end) that is not cached, or `end`. */
 uint64_t cache__ranges_gap(const struct ranges *rs, uint64_t ino, uint64_t off, uint64_t end);
 /* The bytes [off, end), which must be cached. They are valid until the next call. */

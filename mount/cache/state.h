@@ -372,8 +372,11 @@ bool cache__has_start(struct cache *c, uint64_t ino);
 void cache__prefetch(struct cache *c, const struct entry *e, uint64_t off, uint64_t end, uint64_t unit);
 enum verdict cache__read(struct cache *c, struct entry *e, const struct kv_op *op, bool may_ask,
                          struct kv_reply *reply);
-/* Brings the cached data in line with a successful change of this mount. */
-void cache__data_changed(struct cache *c, const struct kv_op *op, const struct kv_reply *reply);
+/* Returns the replica's attributes of the file whose contents the operation changes, or all zeros. */
+struct fs_attr cache__data_before(const struct cache *c, const struct kv_op *op);
+/* Brings the cached data in line with a successful change of this mount. The replica had `before` until that change. */
+void cache__data_changed(struct cache *c, const struct kv_op *op, const struct fs_attr *before,
+                         const struct kv_reply *reply);
 void cache__data_truncate(struct cache *c, uint64_t ino, uint64_t size);
 
 /* ---- readahead.c ---- */

@@ -429,6 +429,78 @@ static void a_peek_does_not_wait_for_a_paused_writer(void **state)
     rig_stop(&r);
 }
 
+/* ---- holes that the mount makes ---- */
+
+static void change(struct party *p, uint64_t ino, struct kv_op op)
+{
+    op.ino = ino;
+    assert_int_equal(rig_call(p, op), 0);
+}
+
+static void put_at(struct party *p, uint64_t ino, uint64_t off, const char *text)
+{
+    change(p, ino, (struct kv_op){.code = KV_WRITE, .off = off, .data = slice_str(text)});
+}
+
+/* Asserts what the file has at `off`, with a dot for each zero. Returns whether the read waited. */
+static bool waits_for(struct party *p, uint64_t ino, uint64_t off, const char *expected)
+{
+    change(p, ino, (struct kv_op){.code = KV_READ, .off = off, .len = strlen(expected)});
+    for (size_t i = 0; i < p->reply.data.n; i++) p->data.p[i] = p->data.p[i] ? p->data.p[i] : '.';
+    assert_string_equal((const char *)p->data.p, expected);
+    return p->took_ns > 0;
+}
+
+static void own_holes_are_read_from_memory(void **state)
+{
+    const uint64_t far = 1ULL << 40;
+    for (unsigned writeback = 0; writeback < 2; writeback++) {
+        struct rig r;
+        rig_start(&r, writeback, ROOMY);
+        rig_warm(&r.a, FS_ROOT_INO, ".");
+        const uint64_t ino = rig_make(&r.a, FS_ROOT_INO, "f", S_IFREG);
+        put_at(&r.a, ino, far, "end");
+        put_at(&r.a, ino, MIB, "middle");
+        assert_false(waits_for(&r.a, ino, 0, "...."));
+        assert_false(waits_for(&r.a, ino, MIB - 2, "..middle.."));
+        assert_false(waits_for(&r.a, ino, far - 2, "..end"));
+        change(&r.a, ino, (struct kv_op){.code = KV_SETATTR, .flags = FS_SET_SIZE, .len = far + MIB});
+        assert_false(waits_for(&r.a, ino, far, "end.."));
+        change(&r.a, ino, (struct kv_op){.code = KV_FALLOCATE, .off = far + 2ULL * MIB, .len = 2});
+        assert_false(waits_for(&r.a, ino, far + MIB - 2, "...."));
+        assert_false(waits_for(&r.a, ino, far + 2ULL * MIB - 2, "...."));
+        const uint32_t punch = FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE;
+        change(&r.a, ino, (struct kv_op){.code = KV_FALLOCATE, .flags = punch, .off = MIB + 1, .len = 2});
+        assert_false(waits_for(&r.a, ino, MIB, "m.."));
+        waits_for(&r.a, ino, MIB, "m..dle.");
+        assert_true(cache_stats(r.a.cache).bytes < MIB);
+        rig_stop(&r);
+    }
+}
+
+static void a_cached_hole_hides_no_data(void **state)
+{
+    static char unkept[32 * KIB];
+    memset(unkept, 'x', sizeof unkept - 1);
+    for (unsigned writeback = 0; writeback < 2; writeback++) {
+        struct rig r;
+        rig_start(&r, writeback, ROOMY);
+        const uint64_t source = make_file(&r, "source", MIB).ino, ino = leased_file(&r, "f", 2).ino;
+        put_at(&r.a, ino, 16ULL * MIB, "end");
+        assert_false(waits_for(&r.a, ino, 2, "...."));
+        assert_true(waits_for(&r.a, ino, 0, "n0.."));
+        put_at(&r.a, ino, 8ULL * MIB, unkept);
+        assert_true(waits_for(&r.a, ino, 8ULL * MIB - 2, "..xx"));
+        struct kv_op copy = {.code = KV_COPY_RANGE, .ino2 = ino, .off2 = 17ULL * MIB, .len = MIB};
+        change(&r.a, source, copy);
+        assert_false(waits_for(&r.a, ino, 16ULL * MIB, "end.."));
+        assert_true(waits_for(&r.a, ino, 17ULL * MIB - 2, "..n0"));
+        put_at(&r.b, ino, MIB, "other");
+        assert_true(waits_for(&r.a, ino, MIB - 2, "..other"));
+        rig_stop(&r);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -450,6 +522,8 @@ int main(void)
         cmocka_unit_test(a_write_under_a_tenure_fails_after_a_revocation),
         cmocka_unit_test(a_delayed_return_keeps_the_tenure),
         cmocka_unit_test(a_peek_does_not_wait_for_a_paused_writer),
+        cmocka_unit_test(own_holes_are_read_from_memory),
+        cmocka_unit_test(a_cached_hole_hides_no_data),
     };
     cmocka_set_test_filter(getenv("QFS_ONLY"));
     return cmocka_run_group_tests(tests, NULL, NULL);
