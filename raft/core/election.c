@@ -14,6 +14,9 @@
  * its lease (none if it serves no reads that way): then the election starts a random few milliseconds later. A vote
  * asked for in a leadership transfer is exempt.
  *
+ * A voter that lacks entries cannot win, and one that gets them in batches usually lacks some. Its pre-vote therefore makes
+ * a follower with a newer log campaign as soon as that may, so that a failover still waits only for the first timeout.
+ *
  * No request goes unanswered: grants of a pre-vote carry its term, rejects the rejecting node's term, so that whoever
  * is behind learns it. Requests are repeated each heartbeat interval. Votes that arrive late still count while this
  * node has not moved on from their term. A vote is forgotten when the connection to its sender breaks: the sender may come
@@ -37,6 +40,13 @@ static uint64_t sticky_until(struct raft *r)
     if (!r->heard) return r->bound_until;
     if (p && !p->down) return max_u64(r->heard_at + r->config.election_ns, r->bound_until);
     return r->heard_lease ? max_u64(r->heard_at + r->hold_ns, r->bound_until) : r->bound_until;
+}
+
+/* There is a sign that the leader has failed. Its next message would restore the usual timeout. */
+static void hasten_election(struct raft *r)
+{
+    uint64_t soon = max_u64(r->now, sticky_until(r)) + prng_below(&r->prng, r->config.election_ns / 16 + 1);
+    r->election_at = min_u64(r->election_at, soon + deference_ns(r) / 2);
 }
 
 void raft__heard(struct raft *r, const struct raft_msg *m)
@@ -231,6 +241,7 @@ void raft__on_prevote(struct raft *r, const struct raft_msg *m)
     if (request_nonsense(r, m)) return;
     if (m->index) raft__standing_known(r);
     if (p && raft__votes(p) && r->role != RAFT_LEADER) r->deserted_at = r->now;
+    if (p && raft__votes(p) && r->role == RAFT_FOLLOWER && r->leader && newer < 0) hasten_election(r);
     if (!raft__may_vote(r) || m->term <= r->hard.term || r->now < sticky_until(r) || newer < 0 || !settled(r)) {
         refuse(r, RAFT_MSG_PREVOTE_RESP, m->from);
         return;
@@ -288,8 +299,7 @@ void raft__election_peer(struct raft *r, struct raft_peer *p)
     bool leads = r->role == RAFT_FOLLOWER && r->leader == p->id;
     if (p->down) {
         p->pre_granted = p->granted = false;
-        uint64_t soon = max_u64(r->now, sticky_until(r)) + prng_below(&r->prng, r->config.election_ns / 16 + 1);
-        if (leads) r->election_at = min_u64(r->election_at, soon + deference_ns(r) / 2);
+        if (leads) hasten_election(r);
     } else {
         if (leads) raft__arm_election(r);
         if (asking(r)) ask(r, p);

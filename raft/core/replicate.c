@@ -295,11 +295,22 @@ static void send_heartbeat(struct raft *r, struct raft_peer *p)
     send_append(r, p, prev, 0);
 }
 
+static bool awaits_commit_index(const struct raft *r, const struct raft_peer *p)
+{
+    return !raft__is_self(r, p) && p->commit_sent < r->commit && p->state == RAFT__REPLICATE && !p->down;
+}
+
+static bool all_know_commit_index(const struct raft *r)
+{
+    for (uint32_t i = 0; i < r->npeers; i++)
+        if (awaits_commit_index(r, &r->peers[i])) return false;
+    return true;
+}
+
 static bool beat_due(const struct raft *r, const struct raft_peer *p)
 {
     if (p->beat || r->now - p->sent_at >= r->config.heartbeat_ns) return true;
-    return r->commit_due && r->now >= r->commit_due && p->commit_sent < r->commit && p->state == RAFT__REPLICATE &&
-           !p->down;
+    return r->commit_due && r->now >= r->commit_due && awaits_commit_index(r, p);
 }
 
 /* Sends what can be sent, a message for each peer in turn, so that one cannot starve the others. */
@@ -319,13 +330,12 @@ void raft__pump(struct raft *r)
     r->pump_more = r->up->nmsgs >= RAFT__PUMP_MAX;
     for (uint32_t i = 0; i < r->npeers; i++)
         if (!raft__is_self(r, &r->peers[i]) && beat_due(r, &r->peers[i])) send_heartbeat(r, &r->peers[i]);
-    if (r->commit_due && r->now >= r->commit_due) r->commit_due = 0;
+    if (all_know_commit_index(r)) r->commit_due = 0;
 }
 
 uint64_t raft__leader_deadline(const struct raft *r)
 {
     uint64_t at = quorum_deadline(r);
-    bool told = true;
     if (r->pump_more) return r->now;
     if (r->transferee) at = min_u64(at, r->transfer_at);
     for (uint32_t i = 0; i < r->npeers; i++) {
@@ -333,7 +343,6 @@ uint64_t raft__leader_deadline(const struct raft *r)
         if (raft__is_self(r, p)) continue;
         at = min_u64(at, p->sent_at + r->config.heartbeat_ns);
         if (p->snapshot_retry_at > r->now) at = min_u64(at, p->snapshot_retry_at);
-        if (p->commit_sent < r->commit && p->state == RAFT__REPLICATE && !p->down) told = false;
     }
-    return r->commit_due && !told ? min_u64(at, r->commit_due) : at;
+    return r->commit_due ? min_u64(at, r->commit_due) : at;
 }

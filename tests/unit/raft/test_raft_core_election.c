@@ -497,6 +497,28 @@ static void test_broken_connection_to_leader(void **state)
     rig_free(g);
 }
 
+/* The other follower has timed out first, but it got its entries in batches and lacks the last one. */
+static void test_stale_prevote_hastens_the_election(void **state)
+{
+    struct rig *g = following(true);
+    uint64_t heard = g->now;
+    (void)state;
+    rig_run(g, 280 * RIG_MS);
+    assert_true(g->up.deadline > heard + 320 * RIG_MS);
+    ask(g, RAFT_MSG_PREVOTE, 3, 4, 4, 2);
+    assert_int_equal(answer(g, RAFT_MSG_PREVOTE_RESP, 3, NULL), 0);
+    assert_in_range(g->up.deadline - heard, 300 * RIG_MS, 320 * RIG_MS);
+    for (int i = 0; i < 20; i++) { /* A leader that is heard stays, however often the other one asks. */
+        rig_append(g, 2, 3, 5, 2, 0, 0, 0);
+        ask(g, RAFT_MSG_PREVOTE, 3, 4, 4, 2);
+        rig_run(g, 299 * RIG_MS);
+        assert_int_equal(RIG_ROLE(g), RAFT_FOLLOWER);
+    }
+    rig_run(g, 21 * RIG_MS);
+    assert_int_equal(RIG_ROLE(g), RAFT_PRE_CANDIDATE);
+    rig_free(g);
+}
+
 /* ---- losing leadership ----------------------------------------------------------------------------------- */
 
 static void test_check_quorum(void **state)
@@ -651,6 +673,7 @@ int main(void)
         cmocka_unit_test(test_restart_protects),
         cmocka_unit_test(test_restart_keeps_the_longer_promise),
         cmocka_unit_test(test_broken_connection_to_leader),
+        cmocka_unit_test(test_stale_prevote_hastens_the_election),
         cmocka_unit_test(test_check_quorum),
         cmocka_unit_test(test_a_stuck_leader_makes_way),
         cmocka_unit_test(test_deserted),

@@ -362,6 +362,22 @@ static void test_commit_index_is_told_soon(void **state)
     rig_free(g);
 }
 
+static void test_commit_index_travels_with_a_stream(void **state)
+{
+    struct rig *g = settled(3);
+    (void)state;
+    rig_run(g, 13 * RIG_MS);
+    for (uint64_t index = 7; index < 40; index++) {
+        rig_clear(g);
+        assert_true(rig_propose(g, 1, 10));
+        rig_ack(g, 2, index, 0);
+        rig_ack(g, 3, index, 0);
+        rig_run(g, 3 * RIG_MS);
+        assert_int_equal(g->nbox, 2);
+    }
+    rig_free(g);
+}
+
 static void test_proposals_only_to_the_leader(void **state)
 {
     struct rig *g = follower(3);
@@ -734,6 +750,7 @@ int main(void)
         cmocka_unit_test(test_broken_connection_probes_again),
         cmocka_unit_test(test_a_large_probe_is_not_repeated),
         cmocka_unit_test(test_commit_index_is_told_soon),
+        cmocka_unit_test(test_commit_index_travels_with_a_stream),
         cmocka_unit_test(test_proposals_only_to_the_leader),
         cmocka_unit_test(test_only_durable_entries_are_acknowledged),
         cmocka_unit_test(test_term_is_durable_before_any_acknowledgement),
