@@ -31,6 +31,8 @@ void node_transfer(struct node *n, uint64_t to)
     struct raft_event ev = {.kind = RAFT_EV_TRANSFER, .now = clock_now(n->clock), .peer = to};
     n->handover->ends_at = ev.now + n->cfg.election_ms * NS_PER_MS;
     node__step(n, &ev);
+    for (struct peer *p = n->peers; p < n->peers + n->npeers; p++)
+        if (p->up) node__thrift_release(p); /* No further entry will come, and the successor needs them all. */
 }
 
 bool node_awaits_heir(struct node *n)

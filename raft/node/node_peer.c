@@ -309,6 +309,7 @@ static struct peer *take_place(struct node *n, const struct raft_member *m)
     memcpy(p->addrs[0], m->addr, ADDR_MAX);
     p->redial = (struct timer){.fire = redial_fired, .arg = p};
     list_init(&p->deferred);
+    node__thrift_init(p);
     node__link_init(p);
     return p;
 }
@@ -327,6 +328,7 @@ static void retire(struct peer *p)
     node__link_free(p);
     node__relay_disconnect(p, true);
     node__relay_bypass(p);
+    node__thrift_free(p);
     p->up = p->used = p->is_member = false;
     if (!n->dead) data_peer_down(n->data, id);
 }
@@ -407,6 +409,7 @@ static void in_msg(struct peer *p, struct slice payload)
     }
     if (m.type == RAFT_MSG_PREVOTE || m.type == RAFT_MSG_VOTE) node__peers_busy(n); /* is there a leader? */
     if (m.type == RAFT_MSG_APPEND_RESP) node__relay_heard(p, &m);
+    if (m.type == RAFT_MSG_APPEND_RESP) node__thrift_heard(p, &m);
     node__msg(n, &m, rest);
 }
 
@@ -838,5 +841,6 @@ void node__peers_stop(struct node *n)
         drop_rival(p);
         node__relay_disconnect(p, true);
         node__link_free(p);
+        node__thrift_free(p);
     }
 }

@@ -74,7 +74,7 @@ struct peer {
     struct timer redial;
     struct list deferred;
     uint32_t ndeferred;
-    struct thrift thrift;
+    struct thrift *thrift;
     struct snap_out snap;
     struct relay_peer relay;
     struct peer_link link;

@@ -1,12 +1,16 @@
-/* thrift.h - spares a shared disk the writes that a commit does not need. Private to raft/node.
+/* thrift.h - spares a stream of small entries the writes that its commits do not need. Private to raft/node.
  *
- * When the nodes share a disk, a follower's write delays those of the others. The leader therefore sends a small entry
- * at once only to as many followers as the commit needs. For the rest it collects entries for up to THRIFT_NS, so that
- * they store several with one write. If a chosen follower is late, the commit waits that long once, and the next entry
- * goes to one that has caught up. To the core, this is only a delay in the network.
+ * Entries form a stream while they are less than THRIFT_NS apart. The leader then sends each one at once only to as many
+ * followers as the commit needs, and chooses those that acknowledged the previous entry first. For the others it collects
+ * the entries into batches. To the core, this is only a delay in the network, so a commit still needs a majority.
  *
- * Gain: for 300 small writes in the default mode, three local nodes write 5.0 instead of 7.0 MiB to their disk, and
- * take 211 instead of 280 ms (medians of nine). `bench/run fs --rows append_100b` has that load. */
+ * A batch leaves when the stream pauses for THRIFT_NS. That is also how long a commit waits, once, for a chosen follower
+ * that has failed. Otherwise a batch leaves after a quarter of the heartbeat interval, together with the newest entry.
+ * The followers race for that entry, so the fastest ones are chosen again. Nodes that share a disk delay each other's
+ * writes, and therefore treat every small entry as part of a stream.
+ *
+ * Gain: on three hosts, a lone commit takes 0.8 of the processor time, and 14 instead of 19 wake-ups (medians of 24
+ * rounds). `bench/run shell --rows 'lone-*'` has that load. */
 #ifndef QFS_RAFT_NODE_THRIFT_H
 #define QFS_RAFT_NODE_THRIFT_H
 
@@ -17,14 +21,13 @@
 
 struct peer;
 
-struct thrift {
-    struct raft_msg held; /* an APPEND that stands for all collected ones, unless `n` is 0 */
-    uint64_t bytes;
-    struct timer timer;
-};
-
+void node__thrift_init(struct peer *p);
+void node__thrift_free(struct peer *p);
 /* Returns true if the message has been collected. Otherwise the caller must send it, and the earlier ones have gone. */
 bool node__thrift_collect(struct peer *p, const struct raft_msg *m);
+void node__thrift_release(struct peer *p);
 void node__thrift_discard(struct peer *p);
+/* Takes note of an APPEND_RESP from the peer. */
+void node__thrift_heard(struct peer *p, const struct raft_msg *m);
 
 #endif
