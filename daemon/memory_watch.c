@@ -3,7 +3,6 @@
 
 #include <malloc.h>
 #include <pthread.h>
-#include <sys/resource.h>
 
 #include "admin/client/words.h"
 #include "util/fatal.h"
@@ -76,9 +75,8 @@ void memory_watch_start(const struct trace *trace)
     pthread_attr_t attributes;
     pthread_t thread;
     copy = *trace;
-    struct rlimit space;
-    /* The arena of each thread would reserve 64 MiB. */
-    if (getrlimit(RLIMIT_AS, &space) == 0 && space.rlim_cur != RLIM_INFINITY) mallopt(M_ARENA_MAX, 1);
+    /* The arena of each thread would reserve 64 MiB, and the two threads that run the loop could not reuse each other's. */
+    mallopt(M_ARENA_MAX, 1);
     pthread_attr_init(&attributes);
     pthread_attr_setstacksize(&attributes, STACK_BYTES);
     pthread_attr_setdetachstate(&attributes, PTHREAD_CREATE_DETACHED);

@@ -1,5 +1,6 @@
 io_sources = files(
   'clock.c',
+  'deputy.c',
   'disk/cow.c',
   'disk/direct.c',
   'disk/disk.c',
