@@ -38,7 +38,6 @@ io_sources = files(
   'tls/ca.c',
   'tls/handshake_queue.c', 'tls/identity.c',
   'tls/identity_key.c',
-  'tls/long_poll.c',
   'tls/origin.c',
   'tls/tls.c',
   'tls/tls_handshake.c',

@@ -184,7 +184,7 @@ static void relay_logs(const struct pod_config *config)
 
 static void exit_at_once(int signum) { _exit(EXIT_OK); }
 
-/* The installation comes first, so that it does not copy the libraries of the CSI service. */
+/* The installation comes first, so that it does not copy the libraries that the jobs load. */
 int pod_agent(const struct pod_config *config)
 {
     static void (*const jobs[])(const struct pod_config *) = {resolve_members, serve_kubelet, relay_logs,

@@ -347,7 +347,7 @@ static void start_provisioner(struct controller *c)
     if (!c->has_recorded) c->has_recorded = !report("cannot record the first start", formation_record(c->config));
     const pid_t child = c->has_recorded ? subprocess_fork(SIGKILL) : -1;
     if (child == 0) {
-        api_watch_free(c->watch);
+        closefrom(STDERR_FILENO + 1); /* the connections of the watch */
         _exit(provisioner_run(&config));
     }
     if (child > 0) notice("this pod controls the volumes, because its member leads");

@@ -1,7 +1,7 @@
 /* api_watch.c - see api_watch.h. */
 #include "daemon/volume/api_watch.h"
 
-#include <poll.h>
+#include <curl/curl.h>
 #include <signal.h>
 #include <stdlib.h>
 
@@ -9,36 +9,65 @@
 #include "base/format.h"
 #include "daemon/volume/attempt.h"
 #include "daemon/volume/objects.h"
-#include "io/tls/long_poll.h"
+#include "io/library.h"
 #include "util/file.h"
 
 #define ACCOUNT      "/var/run/secrets/kubernetes.io/serviceaccount"
 #define STREAMS_MAX  8U
+#define REPLY_MS     10000U  /* for connecting and for the status of the reply */
 #define LIFETIME_MS  600000U /* of a connection, in case something on its path has stopped passing events on */
 #define UNDEFINED_MS 30000U  /* between attempts to watch an unknown kind */
 #define GATHER_MS    100U    /* for the further events of one change */
 #define GAP_MS       1000U   /* between two reports, so that a busy Kubernetes does not keep the caller busy */
+#define SILENCE_S    10L     /* before TCP's probes, which end a connection to a dead machine within as long again */
+#define HTTP_OK      200
 #define HTTP_UNKNOWN 404
+
+#define CURL_FUNCTIONS(X)                                                                                              \
+    X(easy_cleanup)                                                                                                    \
+    X(easy_getinfo)                                                                                                    \
+    X(easy_init)                                                                                                       \
+    X(easy_setopt)                                                                                                     \
+    X(multi_add_handle)                                                                                                \
+    X(multi_cleanup)                                                                                                   \
+    X(multi_info_read)                                                                                                 \
+    X(multi_init)                                                                                                      \
+    X(multi_perform)                                                                                                   \
+    X(multi_poll)                                                                                                      \
+    X(multi_remove_handle)
+#define CURL_POINTER(name) __typeof__(curl_##name) *(name);
+#define CURL_IMPORT(name)  {"curl_" #name, &curl.name},
+
+static struct {
+    CURL_FUNCTIONS(CURL_POINTER)
+} curl;
 
 struct stream {
     char *target;
-    int status;                  /* of the latest request */
-    struct io_long_poll *events; /* NULL while it is closed */
-    uint64_t retry_at;           /* if its kind is unknown */
-    struct buf unread;           /* the start of the next event */
-    json_t *nodes;               /* for api_watch_is_news() */
+    CURL *request;     /* NULL while it is closed */
+    long status;       /* of the latest reply, or 0 */
+    uint64_t retry_at; /* if its kind is unknown */
+    struct buf unread; /* the start of the next event */
+    json_t *nodes;     /* for api_watch_is_news() */
 };
 
 struct api_watch {
+    CURLM *requests;
     struct stream streams[STREAMS_MAX];
     unsigned n;
     uint64_t renew_at, reported_at;
+    bool has_news; /* since the last report */
 };
 
 struct api_watch *api_watch_new(void)
 {
+    static const struct io_import imports[] = {CURL_FUNCTIONS(CURL_IMPORT)};
+    const char *problem = io_library_load("libcurl.so.4", "libcurl", imports, sizeof imports / sizeof *imports);
+    struct api_watch *watch = xcalloc(1, sizeof *watch);
+    if (!problem) watch->requests = curl.multi_init();
+    if (!watch->requests) exit(fail(EXIT_FAILED, "%s", problem ? problem : "cannot initialize libcurl"));
     signal(SIGPIPE, SIG_IGN);
-    return xcalloc(1, sizeof(struct api_watch));
+    return watch;
 }
 
 /* Any starting point will do, since all later changes follow. With an older etcd, a watch from the newest one times
@@ -50,10 +79,11 @@ void api_watch_add(struct api_watch *watch, const char *collection, const char *
                                                    collection, 2 * LIFETIME_MS / 1000, selector ? selector : "");
 }
 
-static void close_stream(struct stream *s)
+static void close_stream(struct api_watch *watch, struct stream *s)
 {
-    io_long_poll_close(s->events);
-    s->events = NULL;
+    if (s->request) curl.multi_remove_handle(watch->requests, s->request);
+    curl.easy_cleanup(s->request);
+    s->request = NULL;
     buf_free(&s->unread);
     json_decref(s->nodes);
     s->nodes = NULL;
@@ -61,29 +91,109 @@ static void close_stream(struct stream *s)
 
 void api_watch_free(struct api_watch *watch)
 {
-    for (unsigned i = 0; watch && i < watch->n; i++) {
-        close_stream(&watch->streams[i]);
+    if (!watch) return;
+    for (unsigned i = 0; i < watch->n; i++) {
+        close_stream(watch, &watch->streams[i]);
         free(watch->streams[i].target);
     }
+    curl.multi_cleanup(watch->requests);
     free(watch);
 }
 
 /* ---- connecting ---- */
 
-/* Returns the status of HTTP, or 0. The kubelet replaces the account's files, so each connection reads them again. */
-static int open_stream(struct stream *s)
+static size_t receive(char *bytes, size_t size, size_t count, void *unread)
 {
-    char *token = file_read_text(ACCOUNT "/token");
-    if (token) token[strcspn(token, "\r\n")] = '\0';
-    const struct io_long_poll_request request = {getenv("KUBERNETES_SERVICE_HOST"), getenv("KUBERNETES_SERVICE_PORT"),
-                                                 s->target, ACCOUNT "/ca.crt", token};
-    int status = 0;
-    if (token && request.host && request.port) s->events = io_long_poll_open(&request, &status);
-    if (status && !s->events && status != HTTP_UNKNOWN && status != s->status)
-        notice("polling, because Kubernetes has replied to %s with the status %d", s->target, status);
-    s->status = status;
+    buf_append(unread, bytes, size * count);
+    return size * count;
+}
+
+/* Each request has a connection of its own, which no proxy carries and only the account's CA certifies. */
+static CURL *new_request(const char *url, const char *token, struct buf *unread)
+{
+    CURL *request = curl.easy_init();
+    const bool failed =
+        !request || curl.easy_setopt(request, CURLOPT_URL, url) || curl.easy_setopt(request, CURLOPT_PROXY, "") ||
+        curl.easy_setopt(request, CURLOPT_CAINFO, ACCOUNT "/ca.crt") ||
+        curl.easy_setopt(request, CURLOPT_CAPATH, NULL) ||
+        curl.easy_setopt(request, CURLOPT_HTTPAUTH, CURLAUTH_BEARER) ||
+        curl.easy_setopt(request, CURLOPT_XOAUTH2_BEARER, token) ||
+        curl.easy_setopt(request, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1) ||
+        curl.easy_setopt(request, CURLOPT_FORBID_REUSE, 1L) || curl.easy_setopt(request, CURLOPT_NOSIGNAL, 1L) ||
+        curl.easy_setopt(request, CURLOPT_TCP_KEEPALIVE, 1L) ||
+        curl.easy_setopt(request, CURLOPT_TCP_KEEPIDLE, SILENCE_S) ||
+        curl.easy_setopt(request, CURLOPT_TCP_KEEPINTVL, 1L) ||
+        curl.easy_setopt(request, CURLOPT_WRITEFUNCTION, receive) ||
+        curl.easy_setopt(request, CURLOPT_WRITEDATA, unread);
+    if (failed) curl.easy_cleanup(request);
+    return failed ? NULL : request;
+}
+
+static bool await_input(const struct api_watch *watch, uint64_t limit_ms)
+{
+    int ready = 0;
+    curl.multi_poll(watch->requests, NULL, 0, (int)min_u64(limit_ms, UNDEFINED_MS), &ready);
+    return ready > 0;
+}
+
+/* Each event is one line. */
+static void read_events(struct api_watch *watch, struct stream *s)
+{
+    struct slice rest = buf_slice(&s->unread);
+    if (!s->nodes) s->nodes = json_object();
+    for (const uint8_t *end; rest.n && (end = memchr(rest.p, '\n', rest.n));) {
+        const size_t n = (size_t)(end - rest.p) + 1;
+        watch->has_news |= api_watch_is_news(s->nodes, slice_of(rest.p, n));
+        rest = slice_after(rest, n);
+    }
+    struct buf kept = {0};
+    put_bytes(&kept, rest);
+    buf_free(&s->unread);
+    s->unread = kept;
+}
+
+/* Receives what has arrived, and closes the streams that have ended. */
+static void transfer(struct api_watch *watch)
+{
+    const uint64_t deadline = attempt_now_ms() + GAP_MS;
+    int count;
+    do curl.multi_perform(watch->requests, &count);
+    while (await_input(watch, 0) && attempt_now_ms() < deadline);
+    for (struct stream *s = watch->streams; s < watch->streams + watch->n; s++) {
+        if (s->request) curl.easy_getinfo(s->request, CURLINFO_RESPONSE_CODE, &s->status);
+        if (s->request && s->status == HTTP_OK) read_events(watch, s);
+    }
+    for (const CURLMsg *end; (end = curl.multi_info_read(watch->requests, &count));) {
+        struct stream *s = watch->streams;
+        while (s->request != end->easy_handle) s++;
+        watch->has_news |= s->status == HTTP_OK;
+        close_stream(watch, s);
+    }
+}
+
+/* Returns the status of HTTP, or 0. The kubelet replaces the account's files, so each connection reads them again. */
+static long open_stream(struct api_watch *watch, struct stream *s)
+{
+    const char *host = getenv("KUBERNETES_SERVICE_HOST"), *port = getenv("KUBERNETES_SERVICE_PORT");
+    const uint64_t deadline = attempt_now_ms() + REPLY_MS;
+    const long former = s->status;
+    char *token = host && port ? file_read_text(ACCOUNT "/token") : NULL;
+    if (!token) return 0;
+    token[strcspn(token, "\r\n")] = '\0';
+    char *url = str_printf(strchr(host, ':') ? "https://[%s]:%s%s" : "https://%s:%s%s", host, port, s->target);
+    s->request = new_request(url, token, &s->unread);
+    s->status = 0;
+    if (s->request) curl.multi_add_handle(watch->requests, s->request);
+    while (s->request && !s->status && attempt_now_ms() < deadline) {
+        await_input(watch, GAP_MS);
+        transfer(watch);
+    }
+    if (s->status != HTTP_OK) close_stream(watch, s);
+    if (s->status && s->status != HTTP_OK && s->status != HTTP_UNKNOWN && s->status != former)
+        notice("polling, because Kubernetes has replied to %s with the status %ld", s->target, s->status);
+    free(url);
     free(token);
-    return status;
+    return s->status;
 }
 
 enum coverage { UNBROKEN, RESUMED, BLIND };
@@ -95,12 +205,12 @@ static enum coverage open_streams(struct api_watch *watch)
     enum coverage coverage = UNBROKEN;
     if (renews) watch->renew_at = now + LIFETIME_MS;
     for (struct stream *s = watch->streams; s < watch->streams + watch->n; s++) {
-        if (renews) close_stream(s);
-        if (coverage == BLIND || s->events || now < s->retry_at) continue;
-        if (open_stream(s) == HTTP_UNKNOWN)
+        if (renews) close_stream(watch, s);
+        if (coverage == BLIND || s->request || now < s->retry_at) continue;
+        if (open_stream(watch, s) == HTTP_UNKNOWN)
             s->retry_at = now + UNDEFINED_MS;
         else
-            coverage = s->events ? RESUMED : BLIND;
+            coverage = s->request ? RESUMED : BLIND;
     }
     return coverage;
 }
@@ -126,43 +236,17 @@ bool api_watch_is_news(json_t *nodes, struct slice line)
     return is_news;
 }
 
-/* Returns whether the stream has had news, or has ended. Each event is one line. */
-static bool drain(struct stream *s)
-{
-    const bool is_open = io_long_poll_drain(s->events, &s->unread);
-    struct slice rest = buf_slice(&s->unread);
-    bool has_news = !is_open;
-    if (!s->nodes) s->nodes = json_object();
-    for (const uint8_t *end; rest.n && (end = memchr(rest.p, '\n', rest.n));) {
-        const size_t n = (size_t)(end - rest.p) + 1;
-        has_news |= api_watch_is_news(s->nodes, slice_of(rest.p, n));
-        rest = slice_after(rest, n);
-    }
-    struct buf kept = {0};
-    put_bytes(&kept, rest);
-    buf_free(&s->unread);
-    s->unread = kept;
-    if (!is_open) close_stream(s);
-    return has_news;
-}
-
-static bool await_input(const struct api_watch *watch, uint64_t limit_ms)
-{
-    struct pollfd fds[STREAMS_MAX];
-    for (unsigned i = 0; i < watch->n; i++)
-        fds[i] = (struct pollfd){watch->streams[i].events ? io_long_poll_fd(watch->streams[i].events) : -1, POLLIN, 0};
-    return poll(fds, watch->n, (int)min_u64(limit_ms, UNDEFINED_MS)) > 0;
-}
-
+/* A wait without input may have ended for a timer of libcurl, which only a transfer clears. */
 bool api_watch_wait(struct api_watch *watch, uint64_t limit_ms)
 {
     const enum coverage coverage = open_streams(watch);
-    bool has_changed = coverage != UNBROKEN;
+    watch->has_news |= coverage != UNBROKEN;
     if (coverage == BLIND) pause_ms((unsigned)min_u64(limit_ms, API_WATCH_BLIND_MS));
-    if (!has_changed && !await_input(watch, limit_ms)) return false;
-    pause_ms((unsigned)max_u64(GATHER_MS, GAP_MS - min_u64(GAP_MS, attempt_now_ms() - watch->reported_at)));
-    for (struct stream *s = watch->streams; s < watch->streams + watch->n; s++)
-        if (s->events) has_changed |= drain(s);
+    if (watch->has_news || await_input(watch, limit_ms))
+        pause_ms((unsigned)max_u64(GATHER_MS, GAP_MS - min_u64(GAP_MS, attempt_now_ms() - watch->reported_at)));
+    transfer(watch);
+    const bool has_changed = watch->has_news;
+    watch->has_news = false;
     if (has_changed) watch->reported_at = attempt_now_ms();
     return has_changed;
 }

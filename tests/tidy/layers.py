@@ -68,7 +68,7 @@ PUBLIC = ("admin/backup/undelete/choice.h admin/backup/undelete/mounted.h admin/
           "raft/handover.h raft/links.h "
           "raft/links/penalty.h raft/log/damage/rescue.h raft/log/hot/hot.h raft/log/space/circulation.h "
           "raft/log/space/grouping.h raft/log/space/margin.h raft/log/stores/store_change.h raft/reread.h "
-          "io/tls/long_poll.h raft/log/segment_size.h raft/stripe.h raft/trial.h")
+          "raft/log/segment_size.h raft/stripe.h raft/trial.h")
 
 # What each sub-folder may include inside its top-level folder: a sibling, one header of a sibling, or "." for the
 # files directly in the top-level folder.

@@ -48,7 +48,7 @@ K
 : >label
 PATH=$WORK/bin:$PATH
 ldd "$QFS" >libraries
-refute grep -e nghttp2 -e protobuf libraries # A host without Kubernetes needs neither.
+refute grep -e curl -e nghttp2 -e protobuf libraries # A host without Kubernetes needs none of them.
 expect 2 'only in a pod' env -u KUBERNETES_SERVICE_HOST "$QFS" pod setup --namespace own
 export KUBERNETES_SERVICE_HOST=127.0.0.1
 prepare() { q pod prepare --namespace own --node n1 --state "$WORK/${1:-member}"; }
