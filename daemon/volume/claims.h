@@ -52,6 +52,7 @@ enum claims_action {
     CLAIMS_FINISH_CLONE,
     CLAIMS_DISCARD_CLONE,
     CLAIMS_PATCH_CONTENT,       /* The argument is a patch for the subject's status or, without that, its finalizers. */
+    CLAIMS_PATCH_SNAPSHOT,      /* The argument is a patch for the status of the subject, a VolumeSnapshot. */
     CLAIMS_CREATE_OBJECT,       /* The argument is the object. */
     CLAIMS_PATCH_VOLUME_OBJECT, /* The argument is a patch for the PersistentVolume of the subject. */
     CLAIMS_PATCH_CLAIM,         /* The argument is a patch for the subject's status. */

@@ -124,11 +124,38 @@ static json_t *next_step(const struct claims_state *state, const json_t *content
     return new_request(r.volume, &r);
 }
 
+static const json_t *find_bound_snapshot(const json_t *objects, const json_t *content)
+{
+    for (size_t i = 0; i < json_array_size(objects); i++) {
+        const json_t *object = json_array_get(objects, i);
+        if (object_has(object, "kind", "VolumeSnapshot") &&
+            object_has(object, "metadata uid", object_text(content, "spec volumeSnapshotRef uid")))
+            return object;
+    }
+    return NULL;
+}
+
+/* The snapshot-controller copies a content's status only to a VolumeSnapshot that is not ready. So this passes on an
+ * error that the survey has just confirmed, and leaves it to that controller to end it. */
+static json_t *pass_on_error(const struct claims_state *state, const json_t *content, struct claims_step *step)
+{
+    const char *message = object_text(content, "status error message");
+    if (!message[0] || object_get(content, "metadata deletionTimestamp")) return NULL;
+    step->subject = find_bound_snapshot(state->objects, content);
+    if (!step->subject) return NULL;
+    const bool is_ready = json_is_true(object_get(step->subject, "status readyToUse"));
+    step->action = is_ready ? CLAIMS_PATCH_SNAPSHOT : CLAIMS_REFUSE;
+    return is_ready ? contents_new_error(step->subject, message) : json_string(message);
+}
+
 void contents_plan(const struct claims_state *state, void (*take)(void *arg, const struct claims_step *step), void *arg)
 {
     for (size_t i = 0; state->volumes && i < json_array_size(state->objects); i++) {
-        struct claims_step step = {.subject = json_array_get(state->objects, i), .reason = "SnapshotFailed"};
-        json_t *argument = is_ours(step.subject) ? next_step(state, step.subject, &step.action) : NULL;
+        const json_t *content = json_array_get(state->objects, i);
+        if (!is_ours(content)) continue;
+        struct claims_step step = {.subject = content, .reason = "SnapshotFailed"};
+        json_t *argument = next_step(state, content, &step.action);
+        if (!argument) argument = pass_on_error(state, content, &step);
         step.argument = argument;
         if (argument) take(arg, &step);
         json_decref(argument);

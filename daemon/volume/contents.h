@@ -5,6 +5,7 @@
  *
  *   A new content      TAKE_SNAPSHOT under the content's name, and PATCH_CONTENT with the handle VOLUME/NAME
  *   An imported one    PATCH_CONTENT, as ready or with an error
+ *   A lost one         PATCH_CONTENT with an error, PATCH_SNAPSHOT with the same, and REFUSE for its event
  *   A deleted one      DELETE_SNAPSHOT if its policy says so, and PATCH_CONTENT to remove the finalizer
  *
  * A content that has had its handle is never taken again, because that would save other data under its name. A handle
@@ -20,7 +21,7 @@
 json_t *contents_new_interest(const json_t *objects);
 void contents_plan(const struct claims_state *state, void (*take)(void *arg, const struct claims_step *step),
                    void *arg);
-/* Returns a patch that puts the message in the content's status, or NULL if it is there. */
+/* Returns a patch that puts the message in the status of a content or VolumeSnapshot, or NULL if it is there. */
 json_t *contents_new_error(const json_t *content, const char *message);
 
 /* The source of a claim is either a claim or a VolumeSnapshot, or of a kind that another program serves. */

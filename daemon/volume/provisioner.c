@@ -20,6 +20,7 @@
 #define PASSES_MAX 16U   /* without a pause */
 #define CLONING_MS 1000U /* between looks at a running clone */
 #define CONTENTS   "volumesnapshotcontents." CONTENTS_GROUP
+#define SNAPSHOTS  "volumesnapshots." CONTENTS_GROUP
 #define REMIND_MS  600000U /* Kubernetes deletes an event after an hour, so a lasting problem is reported again. */
 
 struct provisioner {
@@ -61,9 +62,10 @@ static char *patch_object(const struct provisioner *p, const char *kind, const j
 {
     char *text = json_dumps(change, JSON_COMPACT);
     const char *part = object_get(change, "status") ? "--subresource=status" : NULL;
-    char *problem = kubectl_change(
-        p->config->kubeconfig,
-        KUBECTL_WORDS("patch", kind, object_text(object, "metadata name"), "--type=merge", "-p", text, part), NULL);
+    char *problem = kubectl_change(p->config->kubeconfig,
+                                   KUBECTL_WORDS("patch", kind, object_text(object, "metadata name"), "--type=merge",
+                                                 "-p", text, "-n", object_text(object, "metadata namespace"), part),
+                                   NULL);
     free(text);
     if (!problem || !strstr(problem, "(NotFound)")) return problem;
     free(problem);
@@ -222,6 +224,8 @@ static char *execute(const struct provisioner *p, const struct claims_step *step
         return patch_object(p, "pv", step->subject, step->argument);
     case CLAIMS_PATCH_CONTENT:
         return patch_object(p, CONTENTS, step->subject, step->argument);
+    case CLAIMS_PATCH_SNAPSHOT:
+        return patch_object(p, SNAPSHOTS, step->subject, step->argument);
     case CLAIMS_DELETE_OBJECT:
         return kubectl_change(p->config->kubeconfig,
                               KUBECTL_WORDS("delete", "pv", name, "--ignore-not-found", "--wait=false"), NULL);
@@ -293,7 +297,7 @@ static char *list_all(struct provisioner *p)
     char *problem = list_objects(p, "sc,pvc,pv", p->objects), *further = NULL;
     if (problem) return problem;
     if (p->config->csi_namespace)
-        further = list_objects(p, CONTENTS ",volumesnapshots." CONTENTS_GROUP, p->objects);
+        further = list_objects(p, CONTENTS "," SNAPSHOTS, p->objects);
     else if (claims_need_nodes(p->objects))
         further = list_objects(p, "nodes", p->objects);
     p->is_incomplete = further && !strstr(further, "doesn't have a resource type");

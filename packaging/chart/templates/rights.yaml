@@ -19,7 +19,7 @@ member:
     - {apiGroups: [""], resources: [events], verbs: [create]}
     - {apiGroups: [snapshot.storage.k8s.io], resources: [volumesnapshots], verbs: [list, watch]}
     - {apiGroups: [snapshot.storage.k8s.io], resources: [volumesnapshotcontents], verbs: [get, list, watch, patch]}
-    - {apiGroups: [snapshot.storage.k8s.io], resources: [volumesnapshotcontents/status], verbs: [get, patch]}
+    - {apiGroups: [snapshot.storage.k8s.io], resources: [volumesnapshots/status, volumesnapshotcontents/status], verbs: [get, patch]}
   Role:
     - {apiGroups: [""], resources: [secrets], verbs: [get, list, watch, create]}
     - {apiGroups: [""], resources: [secrets], resourceNames: [quorumfs-ca], verbs: [patch]}

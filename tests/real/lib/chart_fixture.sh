@@ -17,6 +17,7 @@ case "$1 $2" in
 "get nodes,pv") { node; fake get pv -A; } | jq -s '{items: map(.items[])}' ;;
 "get volumesnapshotcontents."*) fake get content,snapshot -A ;;
 "patch volumesnapshotcontents."*) shift 2; fake patch content "$@" ;;
+"patch volumesnapshots."*) shift 2; fake patch snapshot "$@" ;;
 "get pv") if [ "$3" = -o ]; then fake get pv -A; else fake "$@"; fi ;;
 "get secret") [ ! -e "secrets/$3" ] || cat "secrets/$3" ;;
 "get ds,pods,secrets") find secrets -name 'pvc-*' -exec cat {} + | jq -s '{items: .}' ;;
@@ -37,10 +38,10 @@ C=127.0.0.1:7100
 export KUBERNETES_SERVICE_HOST=127.0.0.1
 echo '127.0.0.1 n1.quorumfs' >>/etc/hosts
 
-# start_pod does what the chart does when it is installed or upgraded.
+# start_pod [OPTION_OF_PREPARE...] does what the chart does when it is installed or upgraded.
 start_pod() {
     q pod setup --namespace own
-    q pod prepare --namespace own --node n1 --state /run/member
+    q pod prepare --namespace own --node n1 --state /run/member "$@"
     export QUORUMFS_IDENTITY=/run/quorumfs/tls/admin.pem
     "$QFS" node --config /run/quorumfs/node.conf 2>>"$D/log/member" &
     member=$!

@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # limit: 400
 # The chart's controller takes VolumeSnapshots, and fills claims from them and from other claims. A snapshot outlives its claim,
-# `pod purge` frees a deleted claim, and a missing source gives no volume. The case plays the snapshot-controller.
+# `pod purge` frees a deleted claim, a lost snapshot is reported, and a missing source gives no volume. The case
+# plays the snapshot-controller.
 # shellcheck source=tests/real/lib/chart_fixture.sh
 . "$TOP/tests/real/lib/chart_fixture.sh"
 # shellcheck source=tests/real/lib/remedy.sh
@@ -42,6 +43,19 @@ await_claim copy
 expect 0 '^saved$' as_claim early kv get file
 expect 0 '^later$' as_claim copy kv get file
 refute sh -c "'$QFS' volume list | grep 'pvc-copy.*\(exclusive\|no scheduled\)'"
+
+say "a VolumeSnapshot is ready while the cluster is unreachable, but not once its snapshot is gone"
+create '{"kind": "VolumeSnapshotContent", "metadata": {"name": "lost"},
+    "spec": {"driver": "quorumfs", "source": {"volumeHandle": "pvc-copy"}, "volumeSnapshotRef": {"uid": "l"}}}'
+until_ok 60 state .content.lost.status.readyToUse
+create '{"kind": "VolumeSnapshot", "metadata": {"name": "lost", "namespace": "shop", "uid": "l"}, "status": {"readyToUse": true}}'
+kill -STOP "$member"
+until_ok 60 sh -c "! pgrep -P $controller"
+kill -CONT "$member"
+state '.content.lost.status.readyToUse and .snapshot.lost.status.readyToUse'
+q snapshot delete lost --volume /kubernetes/pvc-copy
+until_ok 60 state '.snapshot.lost.status | .readyToUse == false and (.error.message | test("does not exist"))'
+until_ok 60 state 'any(.event[]; .involvedObject.kind == "VolumeSnapshot" and .metadata.namespace == "shop" and .type == "Warning")'
 
 say "the snapshot outlives its claim and that claim's files"
 expect 1 'pvc-db stays' q pod purge pvc-db
