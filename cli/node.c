@@ -57,7 +57,7 @@ static const char *take_keep_free(void *field, const char *value)
     const size_t digits = strspn(value, "0123456789");
     const char *rest = value + digits;
     const bool has_tenth = rest[0] == '.' && rest[1] >= '0' && rest[1] <= '9';
-    *spared = (struct io_spared){0};
+    spared->bytes = spared->permille = 0;
     if (digits < 1 || digits > 2 || strcmp(rest + (has_tenth ? 2 : 0), "%") != 0)
         return parse_bytes(value, &spared->bytes) ? NULL : "a size such as 50G, or a percentage below 100 such as 15.5%";
     spared->permille = 10 * strtoul(value, NULL, 10) + (has_tenth ? (uint64_t)(rest[1] - '0') : 0);
@@ -93,6 +93,8 @@ static const struct option_row options[] = {
      "keep file data on this further disk, and only the log and metadata in --data; repeat it for each disk"},
     {"--keep-free SIZE", OPTION_CALL, FIELD(keep_free),
      "leave this much of the filesystem of --data to other programs, such as 50G or 20% (default 0)", .call = take_keep_free},
+    {"--share SIZE", OPTION_SIZE, FIELD(keep_free.share), "take at most this much of that filesystem (default: no limit)",
+     .min = 128 << 20},
     {"--listen ADDR", OPTION_TEXT, FIELD(config.listen), "the address for peers and clients: HOST:PORT, *:PORT or unix:/PATH"},
     {"--cluster LIST", OPTION_TEXT, FIELD(members),
      "the members of a new cluster, the same on every node: 1=host1:7100,2=host2:7100,... After the first start, the "

@@ -1,3 +1,4 @@
+meson.get_compiler('c').has_header('curl/curl.h', required: true) # The library is loaded on first use.
 daemon_sources = files(
   'gateway_process.c',
   'gateway_setup.c',
@@ -15,6 +16,7 @@ daemon_sources = files(
   'pod/host.c',
   'pod/leftovers.c',
   'pod/members.c',
+  'pod/share.c',
   'process.c',
   'service/addresses.c',
   'service/contend.c',

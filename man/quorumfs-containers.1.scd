@@ -27,17 +27,19 @@ The Helm chart runs these commands in its pods; see guides/helm.md.
 	Unless a Node has the label quorumfs/member, create the Secret quorumfs-ca and label the first members. Each volume
 	is mounted with an identity of its own, and a new CA replaces all of those.
 
-*pod prepare* *--namespace* _NAME_ *--node* _NAME_ *--state* _DIR_
-	Write the identities and settings of this Node's member. A missing Secret is restored from _DIR_.
+*pod prepare* *--namespace* _NAME_ *--node* _NAME_ *--state* _DIR_ [*--kubelet* _DIR_] [*--keep-for-pods* _N_]
+	Write the identities and settings of this Node's member. A missing Secret is restored from _DIR_. If the kubelet's
+	directory is on the same filesystem, the member gets a *--share* that leaves _N_ percent to further images and pods.
 
 *pod ready*
 	Exit with 0 if that member votes and has its data.
 
 *pod control* *--namespace* _NAME_ [*--copies* _N_] [*--compression* on|off] [*--keep-deleted* _TIME_] [*--hourly* _N_] [*--daily* _N_] [*--weekly* _N_]
 	While that member leads, serve claims and VolumeSnapshots, delete the pods of lost Nodes, and upgrade the members.
+	It needs libcurl.
 
 *pod agent* *--node* _NAME_ *--state* _DIR_ [*--kubelet* _DIR_] [*--cache* _SIZE_]
-	Serve CSI's node service. It needs libnghttp2 and protobuf-c.
+	Serve CSI's node service. It needs libcurl, libnghttp2 and protobuf-c.
 
 *pod purge* _VOLUME_|all
 	Delete the files of a deleted claim now, or those of all deleted claims. Snapshots keep their data.

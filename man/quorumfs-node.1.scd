@@ -98,6 +98,10 @@ reloads its identity.
 	Leave this much of the filesystem of *--data* to other programs, such as 50G or 15.5%. Whatever the value, the node
 	may use a twentieth of the filesystem, or 4 GiB if that is less.
 
+*--share* _SIZE_
+	Take at most this much of the filesystem of *--data*, which is at least 128M. The node treats that as the size of
+	its disk. If it already has more, it keeps its files and refuses writes.
+
 *--ssd-cache* _SIZE_
 	Limit the copies that *--data* keeps of small files and databases on slower data disks, or delete them with *off*.
 	See "Disks" in COPIES.md.

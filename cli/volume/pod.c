@@ -38,7 +38,9 @@ static const struct option_row options[] = {
     {"--daily N", OPTION_NUMBER, FIELD(daily), "keep this many daily ones", SCHEDULE},
     {"--weekly N", OPTION_NUMBER, FIELD(weekly), "keep this many weekly ones", SCHEDULE},
     {"--kubelet DIR", OPTION_CALL, FIELD(kubelet), "the kubelet's directory (default /var/lib/kubelet)",
-     .call = take_directory, .verbs = "agent"},
+     .call = take_directory, .verbs = "prepare agent"},
+    {"--keep-for-pods N", OPTION_NUMBER, FIELD(pods_percent),
+     "leave this percentage of its filesystem to further images and pods (default 0)", .max = 99, .verbs = "prepare"},
     {"--cache SIZE", OPTION_SIZE, FIELD(cache_bytes), "the cache memory of each mount (default 16M)", .verbs = "agent"},
     {"--force", OPTION_ON, FIELD(force), "also empty a /DIR that has no unfinished volume in or around it",
      .verbs = "purge"},
@@ -48,7 +50,7 @@ static const struct option_row options[] = {
 static const struct command_line command_line = {
     .name = "pod",
     .usage = "usage: quorumfs pod setup --namespace NAME [--members LIST]\n"
-             "       quorumfs pod prepare --namespace NAME --node NAME --state DIR\n"
+             "       quorumfs pod prepare --namespace NAME --node NAME --state DIR [OPTIONS]\n"
              "       quorumfs pod ready\n"
              "       quorumfs pod control --namespace NAME [OPTIONS]\n"
              "       quorumfs pod agent --node NAME --state DIR [OPTIONS]\n"

@@ -17,6 +17,7 @@
 #include "base/format.h"
 #include "daemon/pod/child.h"
 #include "daemon/pod/members.h"
+#include "daemon/pod/share.h"
 #include "daemon/volume/kubectl.h"
 #include "io/tls/authority.h"
 #include "raft/log/stores/store_change.h"
@@ -266,16 +267,22 @@ static char *check_label(const struct pod_config *config, const json_t *nodes, c
                       config->state, id, config->node, id);
 }
 
+static const struct mounts_row *mount_of(const struct mounts *table, const char *directory)
+{
+    const struct mounts_row *top = NULL;
+    for (const struct mounts_row *row = table->v; row < table->v + table->n; row++) {
+        const bool contains = strcmp(row->point, "/") == 0 || path_is_within(directory, row->point);
+        if (contains && (!top || strlen(row->point) >= strlen(top->point))) top = row;
+    }
+    return top;
+}
+
 /* Returns the path of a directory within its filesystem. That changes if its disk is absent, but not if the directory
  * is emptied or the disk is replaced. */
 static char *locate(const char *directory)
 {
     struct mounts table = mounts_read(0);
-    const struct mounts_row *top = NULL;
-    for (const struct mounts_row *row = table.v; row < table.v + table.n; row++) {
-        const bool contains = strcmp(row->point, "/") == 0 || path_is_within(directory, row->point);
-        if (contains && (!top || strlen(row->point) >= strlen(top->point))) top = row;
-    }
+    const struct mounts_row *top = mount_of(&table, directory);
     const char *root = top && top->root[1] ? top->root : "";
     const char *rest = top && top->point[1] ? directory + strlen(top->point) : directory;
     char *site = str_printf("%s%s", root, root[0] || rest[0] ? rest : "/");
@@ -330,14 +337,28 @@ static char *check_source(const struct pod_config *config, const json_t *nodes, 
         config->state, config->node, config->namespace);
 }
 
-static char *write_settings(const struct pod_config *config, const json_t *nodes, const char *founders, bool has_data,
-                            const char *name)
+/* Unlike stat(2), the table of mounts gives all subvolumes of a filesystem the same device. */
+static char *limit_member(const struct pod_config *config, bool is_new_cluster, uint64_t *share)
 {
-    struct buf settings = {0};
+    struct mounts table = mounts_read(0);
+    const struct mounts_row *own = mount_of(&table, config->state), *kubelet = mount_of(&table, config->kubelet);
+    const bool is_common = own && kubelet && own->device == kubelet->device;
+    mounts_free(&table);
+    const int err = is_common && config->pods_percent ? share_settle(config, is_new_cluster, share) : 0;
+    return err ? str_printf("cannot record the share of %s: %s", config->state, err_text(err)) : NULL;
+}
+
+static char *write_settings(const struct pod_config *config, const json_t *nodes, const char *founders, bool has_data,
+                            uint64_t share, const char *name)
+{
+    struct buf settings = {0}, options = {0};
     buf_printf(&settings, "DATA=%s/data\nCA=" POD_TLS "\nIDENTITY=" POD_TLS "/node.pem\n", config->state);
-    char *problem = members_settings(nodes, config->node, founders, has_data, &settings);
+    char *problem = members_settings(nodes, config->node, founders, has_data, &settings, &options);
+    if (share) buf_printf(&options, "--share=%" PRIu64, share);
+    if (options.n) buf_printf(&settings, "OPTIONS=\"%.*s\"\n", (int)options.n, (const char *)options.p);
     if (!problem) problem = write_file(POD_RUNTIME, name, buf_slice(&settings));
     buf_free(&settings);
+    buf_free(&options);
     return problem;
 }
 
@@ -347,12 +368,15 @@ static char *prepare_member(const struct pod_config *config, const json_t *nodes
     struct buf founders = entry_of(secret, FOUNDERS);
     char *meta = str_printf("%s/data/meta", config->state);
     const bool has_data = access(meta, F_OK) == 0, may_form = is_unformed(secret);
+    uint64_t share = 0;
     char *problem = check_label(config, nodes, meta);
-    if (!problem) problem = write_settings(config, nodes, NULL, true, LATER_CONF);
     if (!problem) problem = install_identities(secret, config->node);
     if (!problem && !has_data && !may_form) problem = check_source(config, nodes, self);
     if (!problem) problem = check_site(config, members_id(self), secret, has_data);
-    if (!problem) problem = write_settings(config, nodes, may_form ? (char *)founders.p : NULL, has_data, "node.conf");
+    if (!problem) problem = limit_member(config, may_form, &share);
+    if (!problem) problem = write_settings(config, nodes, NULL, true, share, LATER_CONF);
+    if (!problem)
+        problem = write_settings(config, nodes, may_form ? (char *)founders.p : NULL, has_data, share, "node.conf");
     if (!problem) problem = save_secret(config, secret);
     free(meta);
     buf_free(&founders);

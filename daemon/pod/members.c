@@ -118,7 +118,8 @@ static bool is_founder(const json_t *node, const char *founders)
 
 /* Emptied founders could form a second cluster, so they join as every other member does. A later member also proves
  * that the cluster has formed. */
-char *members_settings(const json_t *objects, const char *node, const char *founders, bool has_data, struct buf *out)
+char *members_settings(const json_t *objects, const char *node, const char *founders, bool has_data, struct buf *out,
+                       struct buf *options)
 {
     const json_t *self = object_find(objects, "Node", node);
     const uint64_t id = members_id(self);
@@ -136,7 +137,8 @@ char *members_settings(const json_t *objects, const char *node, const char *foun
     }
     buf_printf(out, "ID=%" PRIu64 "\n", id);
     if (forms) {
-        buf_printf(out, "CLUSTER=%s\n%s", founders, has_data || strchr(founders, ',') ? "" : "OPTIONS=--new\n");
+        buf_printf(out, "CLUSTER=%s\n", founders);
+        if (!has_data && !strchr(founders, ',')) buf_printf(options, "--new ");
         return NULL;
     }
     if (members_count(objects) == 1 && has_data) return NULL;

@@ -19,7 +19,8 @@ void members_addresses_without(const json_t *objects, const json_t *except, stru
 /* Appends the founders. Without `wanted`, they are the first three ready Linux Nodes by name. */
 char *members_choose(const json_t *objects, const char *wanted, struct buf *founders);
 /* Appends the lines of node.conf that make the member on this Node form or join its cluster. `founders` is NULL
- * once the cluster has formed. */
-char *members_settings(const json_t *objects, const char *node, const char *founders, bool has_data, struct buf *out);
+ * once the cluster has formed. Words for the setting OPTIONS go to `options`. */
+char *members_settings(const json_t *objects, const char *node, const char *founders, bool has_data, struct buf *out,
+                       struct buf *options);
 
 #endif

@@ -34,6 +34,7 @@ struct pod_config {
     uint64_t cache_bytes;             /* of each mount */
     uint64_t keep_deleted_ms;         /* UINT64_MAX: for ever */
     uint32_t hourly, daily, weekly;   /* how many scheduled snapshots are kept, or POD_UNSET */
+    uint32_t pods_percent;            /* of the kubelet's filesystem; see share.h */
     bool force;                       /* of `pod purge` */
 };
 

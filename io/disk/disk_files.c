@@ -615,6 +615,7 @@ int io__files_space(struct io__files *f, struct disk_usage *out)
     if (fstatvfs(f->dir, &v) < 0) return -errno;
     out->total = (uint64_t)v.f_blocks * v.f_frsize;
     out->avail = io__cow_available(&f->cow, (uint64_t)v.f_bavail * v.f_frsize);
+    out->share = f->spared.share;
     leave_spared(f, out);
     out->inodes = v.f_files ? v.f_favail : UINT64_MAX; /* Btrfs has no limit, and reports 0 for both. */
     return 0;

@@ -32,6 +32,7 @@ int io_disk_inspect(struct io_loop *l, const char *dir, struct disk **out, struc
 struct io_spared {
     uint64_t bytes, permille;
     uint64_t margin; /* what a log needs beside its data */
+    uint64_t share;  /* for struct disk_usage */
 };
 /* Makes a disk from io_disk_open() report a size and a free space without that part, as do its stores on the same
  * filesystem. Call it before the disk is used. Returns false if no space would remain. */

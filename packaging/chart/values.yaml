@@ -9,8 +9,10 @@ members: []
 dataDisks: []
 # The part of the filesystem of stateDirectory that a member leaves free, such as 20% or 50G. By default, the kubelet evicts pods
 # below 15%, and deletes unused images below 16%. With less, a full claim evicts pods; with more, old images stop the writes.
-# For a wider margin, raise this and lower the kubelet's imageGCHighThresholdPercent and imageGCLowThresholdPercent.
 keepFree: 15.5%
+# If the kubelet uses that filesystem too, a member also leaves this part for further images and pods, beside the other files
+# that it has found there at its start. It includes the kubelet's 15%. With 0%, only keepFree limits a member.
+keepForPods: 30%
 # A number, auto or all. With null, `quorumfs copies` keeps its setting.
 copies: null
 # true or false. With null, `quorumfs compression` keeps its setting.

@@ -148,10 +148,22 @@ uint64_t raft__usable_bytes(uint64_t avail, uint64_t inodes, uint64_t segment_by
     return inodes > avail / segment_bytes ? avail : inodes * segment_bytes;
 }
 
+int raft__data_measure(const struct log *log, struct disk_usage *out)
+{
+    *out = (struct disk_usage){0};
+    const int err = disk_measure(log->disk, out);
+    if (err || !out->share) return err;
+    uint64_t own = log->file_bytes + raft__reserve_bytes(log) + raft__hot_spare_bytes(raft__hot(log));
+    list_for_each(l, &log->images) own += raft__image_disk_bytes(container_of(l, struct image, link));
+    out->total = min_u64(out->total, out->share);
+    out->avail = min_u64(out->avail, out->share - min_u64(out->share, own));
+    return 0;
+}
+
 int raft__data_space(const struct log *log, uint64_t *total, uint64_t *avail)
 {
-    struct disk_usage usage = {0};
-    int err = disk_measure(log->disk, &usage);
+    struct disk_usage usage;
+    int err = raft__data_measure(log, &usage);
     *total = usage.total;
     *avail = raft__usable_bytes(usage.avail, usage.inodes, log->cfg.segment_bytes);
     return err;

@@ -12,11 +12,6 @@
 {{ .Values.image | default (print "localhost/quorumfs:" .Chart.AppVersion) | quote }}
 {{- end }}
 
-{{- /* An upgrade with --reuse-values may lack the value. */}}
-{{- define "quorumfs.keepFree" -}}
-{{ .Values.keepFree | default "15.5%" }}
-{{- end }}
-
 {{- /* The pods use the Node's network, so that storage does not depend on the pod network or on DNS. */}}
 {{- define "quorumfs.pod" -}}
 hostNetwork: true

@@ -18,17 +18,26 @@ volumeMounts:
 serviceAccountName: quorumfs-member
 initContainers:
   - name: prepare
-    args: [pod, prepare, --namespace, {{ quote .Release.Namespace }}, --node, $(NODE), --state, {{ $state }}]
+    args:
+      - pod
+      - prepare
+      - --namespace={{ .Release.Namespace }}
+      - --node=$(NODE)
+      - --state={{ $state }}
+      - --kubelet={{ $v.kubeletDirectory }}
+      {{- /* --reuse-values gives an upgrade the defaults of the old chart, which lack the newer values. */}}
+      - --keep-for-pods={{ $v.keepForPods | default "30%" | trimSuffix "%" }}
     resources: {{ toJson ($v.resources.controller | default dict) }}
     {{- include "quorumfs.memberContainer" . | nindent 4 }}
       - {name: state, mountPath: {{ $state }}}
+      {{- /* An emptyDir shows which filesystem the kubelet uses, but none of its files. */}}
+      - {name: tmp, mountPath: {{ $v.kubeletDirectory }}, readOnly: true}
 containers:
   - name: member
     args:
       - node
       - --config=/run/quorumfs/node.conf
-      {{- /* --reuse-values gives an upgrade the defaults of the old chart, which lack the newer values. */}}
-      - --keep-free={{ include "quorumfs.keepFree" $ }}
+      - --keep-free={{ $v.keepFree | default "15.5%" }}
       {{- range $v.dataDisks }}
       - --store={{ . }}
       {{- end }}

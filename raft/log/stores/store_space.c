@@ -265,7 +265,7 @@ static enum log_obstacle obstacle_of(struct disk_usage usage, uint64_t segment_b
 static struct disk_usage measure_data(const struct log *log)
 {
     struct disk_usage usage;
-    return disk_measure(log->disk, &usage) ? (struct disk_usage){.inodes = UINT64_MAX} : usage;
+    return raft__data_measure(log, &usage) ? (struct disk_usage){.inodes = UINT64_MAX} : usage;
 }
 
 /* The logs that share a disk are assumed to have equally many copies. */
@@ -282,7 +282,7 @@ static enum log_obstacle data_obstacle(const struct log *log, struct disk_usage 
 static enum log_obstacle store_obstacle(const struct store_dir *d)
 {
     if (!takes_data(d)) return LOG_OBSTACLE_NONE;
-    return obstacle_of((struct disk_usage){d->probe.total, d->probe.avail, d->probe.inodes}, segment_size(d),
+    return obstacle_of((struct disk_usage){d->probe.total, d->probe.avail, d->probe.inodes, 0}, segment_size(d),
                        d->full_ticks);
 }
 

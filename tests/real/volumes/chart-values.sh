@@ -26,7 +26,7 @@ cmp default.yaml default2.yaml
 refute grep -rE '\b(lookup|rand[A-Z]\w*|uuidv4|now|gen[A-Z]\w*)\b' "$TOP/packaging/chart/templates"
 grep -q 'image: "localhost/quorumfs:1.2.3"' default.yaml
 refute grep -e --copies -e --compression -e PodMonitor -e helm.sh/hook -e VolumeSnapshotClass -e writeback default.yaml
-for text in --keep-free=15.5% --http=127.0.0.1:7180; do grep -qF -- $text default.yaml; done
+for text in --keep-free=15.5% --keep-for-pods=30 --http=127.0.0.1:7180; do grep -qF -- $text default.yaml; done
 [ "$(grep -c 'privileged: true' default.yaml)" = 1 ]
 
 refused copys=2 copys
@@ -43,6 +43,7 @@ refused stateDirectory=/var/lib/kubelet/own 'is within /var/lib/kubelet'
 refused cachePerVolume=64Mi cachePerVolume
 refused keepDeleted=30 keepDeleted
 refused keepFree=100% keepFree
+refused keepForPods=5G keepForPods
 refused snapshots.monthly=1 monthly
 refused snapshots.daily=-1 daily
 refused httpPort=7100 'choose another port'

@@ -9,6 +9,7 @@
 #include "base/format.h"
 #include "daemon/pod/duties.h"
 #include "daemon/pod/members.h"
+#include "daemon/pod/share.h"
 #include "daemon/volume/api_watch.h"
 #include "daemon/volume/claims.h"
 
@@ -98,41 +99,41 @@ static void test_only_members_have_names(void **state)
     json_array_remove(object_get(json_array_get(objects, 0), "status addresses"), 1);
     members_hosts(objects, &text);
     expect_text("127.0.0.1 localhost\n203.0.113.1 a.quorumfs\n192.0.2.13 c.quorumfs\n");
-    expect_problem(members_settings(objects, "b", FOUNDERS, false, &text), "a number above 0");
+    expect_problem(members_settings(objects, "b", FOUNDERS, false, &text, &text), "a number above 0");
 }
 
 static void test_only_founders_form_a_cluster(void **state)
 {
     add_node("a", "1");
-    assert_null(members_settings(objects, "a", "1=a.quorumfs:7100", false, &text));
-    expect_text("ID=1\nCLUSTER=1=a.quorumfs:7100\nOPTIONS=--new\n");
-    assert_null(members_settings(objects, "a", "1=a.quorumfs:7100", true, &text));
+    assert_null(members_settings(objects, "a", "1=a.quorumfs:7100", false, &text, &text));
+    expect_text("ID=1\nCLUSTER=1=a.quorumfs:7100\n--new ");
+    assert_null(members_settings(objects, "a", "1=a.quorumfs:7100", true, &text, &text));
     expect_text("ID=1\nCLUSTER=1=a.quorumfs:7100\n");
-    assert_null(members_settings(objects, "a", FOUNDERS, false, &text));
+    assert_null(members_settings(objects, "a", FOUNDERS, false, &text, &text));
     expect_text("ID=1\nCLUSTER=" FOUNDERS "\n");
-    expect_problem(members_settings(objects, "a", "11=a.quorumfs:7100", false, &text), "has no data");
-    assert_null(members_settings(objects, "a", "11=a.quorumfs:7100", true, &text));
+    expect_problem(members_settings(objects, "a", "11=a.quorumfs:7100", false, &text, &text), "has no data");
+    assert_null(members_settings(objects, "a", "11=a.quorumfs:7100", true, &text, &text));
     expect_text("ID=1\n");
 
     add_node("c", "3");
-    assert_null(members_settings(objects, "c", FOUNDERS, false, &text));
+    assert_null(members_settings(objects, "c", FOUNDERS, false, &text, &text));
     expect_text("ID=3\nJOIN=a.quorumfs:7100\n");
-    assert_null(members_settings(objects, "a", "1=a.quorumfs:7100", false, &text));
+    assert_null(members_settings(objects, "a", "1=a.quorumfs:7100", false, &text, &text));
     expect_text("ID=1\nJOIN=c.quorumfs:7100\n");
 
     add_node("d", "3");
-    expect_problem(members_settings(objects, "d", FOUNDERS, false, &text), "give d an unused number");
-    assert_null(members_settings(objects, "c", FOUNDERS, true, &text));
+    expect_problem(members_settings(objects, "d", FOUNDERS, false, &text, &text), "give d an unused number");
+    assert_null(members_settings(objects, "c", FOUNDERS, true, &text, &text));
 }
 
 static void test_a_cluster_forms_only_once(void **state)
 {
     add_node("a", "1");
-    expect_problem(members_settings(objects, "a", NULL, false, &text), "has no data");
-    assert_null(members_settings(objects, "a", NULL, true, &text));
+    expect_problem(members_settings(objects, "a", NULL, false, &text, &text), "has no data");
+    assert_null(members_settings(objects, "a", NULL, true, &text, &text));
     expect_text("ID=1\n");
     add_node("b", "2");
-    assert_null(members_settings(objects, "a", NULL, false, &text));
+    assert_null(members_settings(objects, "a", NULL, false, &text, &text));
     expect_text("ID=1\nJOIN=b.quorumfs:7100\n");
 }
 
@@ -505,6 +506,31 @@ static void test_the_life_of_a_snapshot(void **state)
     assert_true(json_equal(object_get(expect_step(CLAIMS_PATCH_CONTENT), "metadata finalizers"), add("[]")));
 }
 
+static void test_a_lost_snapshot_says_so(void **state)
+{
+    json_t *content = add_content("'snapshotHandle': 'pvc-a/s'");
+    add("{'kind': 'VolumeSnapshot', 'metadata': {'uid': 'forged'}, 'status': {'readyToUse': true, "
+        "'boundVolumeSnapshotContentName': 's'}}");
+    json_t *snapshot = add("{'kind': 'VolumeSnapshot', 'metadata': {'uid': 'snap'}, 'status': {'readyToUse': true}}");
+    SURVEY(SAVED);
+    json_object_set(content, "status", object_get(expect_step(CLAIMS_PATCH_CONTENT), "status"));
+    chart.volumes = NULL;
+    chart.outage = "no leader";
+    expect_rest();
+
+    SURVEY("{'pvc-a': {'Label': 'bound apps/db', 'Snapshots': {}}}");
+    json_object_set(content, "status", object_get(expect_step(CLAIMS_PATCH_CONTENT), "status"));
+    json_object_set(snapshot, "status", object_get(expect_step(CLAIMS_PATCH_SNAPSHOT), "status"));
+    assert_true(json_is_false(object_get(snapshot, "status readyToUse")));
+    assert_non_null(strstr(object_text(snapshot, "status error message"), "the snapshot does not exist"));
+    expect_refused("the snapshot does not exist");
+
+    SURVEY(SAVED);
+    json_object_set(content, "status", object_get(expect_step(CLAIMS_PATCH_CONTENT), "status"));
+    assert_true(json_is_true(object_get(content, "status readyToUse")));
+    expect_rest();
+}
+
 static void test_a_missing_source_gives_no_volume(void **state)
 {
     SURVEY(SAVED);
@@ -552,6 +578,25 @@ static void test_the_life_of_a_clone(void **state)
     expect_rest();
 }
 
+#define GIB ((uint64_t)1024 * MIB)
+
+/* The sizes are in GiB, on a filesystem of 100. */
+static uint64_t share_of(uint64_t others, uint64_t own, bool is_planned)
+{
+    return share_choose((struct share_facts){100 * GIB, others * GIB, own * GIB, 30, is_planned}) / GIB;
+}
+
+static void test_the_share_of_a_member(void **state)
+{
+    assert_int_equal(share_of(20, 0, true), 50);
+    assert_int_equal(share_of(20, 50, true), 50);
+    assert_int_equal(share_of(83, 0, true), 10);
+    assert_int_equal(share_of(20, 30, false), 50);
+    assert_int_equal(share_of(20, 45, false), 0);
+    assert_int_equal(share_of(20, 60, false), 0);
+    assert_int_equal(share_of(20, 0, false), 0); /* It may have to fetch more than that. */
+}
+
 static int reset(void **state)
 {
     json_array_clear(objects);
@@ -583,8 +628,10 @@ int main(void)
         cmocka_unit_test_teardown(test_the_label_follows_the_bound_claim, reset),
         cmocka_unit_test_teardown(test_a_populator_serves_its_claim, reset),
         cmocka_unit_test_teardown(test_the_life_of_a_snapshot, reset),
+        cmocka_unit_test_teardown(test_a_lost_snapshot_says_so, reset),
         cmocka_unit_test_teardown(test_a_missing_source_gives_no_volume, reset),
         cmocka_unit_test_teardown(test_the_life_of_a_clone, reset),
+        cmocka_unit_test(test_the_share_of_a_member),
     };
     objects = json_array();
     reset(NULL);

@@ -133,7 +133,7 @@ static void checkpoint_now(struct rig *r)
 
 static int plenty(struct disk *d, struct disk_usage *out)
 {
-    *out = (struct disk_usage){1ull << 40, 1ull << 40, UINT64_MAX};
+    *out = (struct disk_usage){1ull << 40, 1ull << 40, UINT64_MAX, 0};
     return 0;
 }
 
