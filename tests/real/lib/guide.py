@@ -17,6 +17,7 @@ SHOWN_NETWORK, NETWORK = "192.0.2.", "10.77.0."
 VARYING = [
     (r"\s*\.\.\.\s*", r".*"),
     (r"\s+", r"\s+"),
+    (r"pvc-[0-9a-f-]{36}(?:\.\d+)?", r"pvc-[0-9a-f-]{36}(?:\.\d+)?"),
     (r"\b(?:leader|follower)\b", r"(?:leader|follower)"),
     (r"\d{4}-?\d\d-?\d\d[-T ]\d\d:?\d\d(?::?\d\d)?", r"\d[-\d:T ]+\d"),
     (r"\b(?=[a-f]*\d)[0-9a-f]{12,}\b", r"[0-9a-f]+"),
@@ -25,6 +26,7 @@ VARYING = [
 ]
 # A person takes a moment between two commands, in which a node starts or catches up.
 REPEATABLE = r"quorumfs status(?! --clear)|quorumfs scrub|quorumfs .*--dry-run|curl "
+REPEATABLE += r"|qfs (status|volume list|member list)|kubectl .*(get|status|logs) "
 
 
 def steps(page, headings):

@@ -5,8 +5,8 @@
 # show: yes
 # release: 0.13.0
 # The Helm chart on real kubelets. PostgreSQL and a writer on each node lose nothing through the upgrades, failures and
-# operations of tests/kubernetes/steps. The steps stand in for the snapshot-controller. `scripts/test --kubernetes`
-# installs the programs.
+# operations of tests/kubernetes/steps. The steps follow docs/guides/helm.md, and stand in for the snapshot-controller.
+# `scripts/test --kubernetes` installs the programs.
 # shellcheck source=tests/real/lib/lib.sh
 . "$TOP/tests/real/lib/lib.sh"
 # shellcheck source=tests/real/lib/admin.sh
@@ -34,5 +34,6 @@ mkdir built
 try "n1 n2 n3" install_previous upgrade_previous absent_disk
 try "n1 n2" install reader upgrade_pauses move_state absent_disks
 try n1 install upgrade_pauses images claims add_member remove_member reboot
-try "n1 n2 n3" install rights grow operate snapshots fill prometheus upgrade upgrade_waits delete_pods kill_containers \
-    kill_mounts kill_guards drain crash cut_off stop_kubelet reboot shutdown lose_disk reinstall twenty_volumes members data_disks
+try "n1 n2 n3" guide rights grow operate snapshots lost_snapshot fill prometheus upgrade upgrade_waits delete_pods \
+    kill_containers kill_mounts kill_guards drain crash cut_off stop_kubelet reboot shutdown lose_disk reinstall twenty_volumes \
+    members data_disks
