@@ -1,18 +1,22 @@
-"""Counts the work of the administrative commands at two sizes, from a member and over a slow link."""
+"""Counts the work of the administrative commands at two sizes, from a member and over a slow link.
+
+With the system `old-tls`, it also compares each command with the previous release."""
 import argparse
 import contextlib
 import dataclasses
+import itertools
 import json
 import sys
 from collections.abc import Iterator
 from pathlib import Path
 
-from .counted import Counts, count, prepare, shell, tree, write_archive
+from .counted import Counts, against_baseline, count, prepare, shell, tree, write_archive
 from .network import Network
 from .quorumfs import TcpQuorumfs
 from .report import markdown
 from .system import Settings
 
+SYSTEMS = ["tls", "old-tls"]
 NEAR, FAR = 2, 4
 ONE_WAY_MS = 5
 SIZES = (10, 100)       # of volumes, quotas, snapshots, locks and steps; there are FILES_EACH times as many files
@@ -70,6 +74,8 @@ for file in files:
 open(f"{sys.argv[1]}/locked", "w").close()
 signal.pause()"""
 
+Results = dict[tuple[str, int], list[Counts]]    # row and host: each size
+
 
 def fill(system: TcpQuorumfs, size: int) -> None:
     shell(system, "$Q snapshot create empty; $Q volume create /model --size 1G; $Q quota set 1 --size 1G", NEAR)
@@ -91,25 +97,29 @@ def fill(system: TcpQuorumfs, size: int) -> None:
 
 def measure(args: argparse.Namespace, root: Path, settings: Settings) -> Iterator[str]:
     sizes = [max(1, int(size * args.scale)) for size in SIZES]
-    results: dict[tuple[str, int], list[Counts]] = {(row, host): [] for row in ROWS for host in (NEAR, FAR)}
+    results: dict[str, Results] = {name: {(row, host): [] for row in ROWS for host in (NEAR, FAR)}
+                                   for name in args.systems}
     with contextlib.ExitStack() as stack:
         network = Network(FAR, args.rate, stack)
         network.make_distant_client(FAR, network.bytes_per_second, ONE_WAY_MS, stack)
-        for size in sizes:
-            system = TcpQuorumfs("tls", root / "cluster", dataclasses.replace(settings, machine=network))
+        for size, name in itertools.product(sizes, args.systems):
+            system = TcpQuorumfs(name, root / "cluster", dataclasses.replace(settings, machine=network))
             with system.running():
                 prepare(system)
                 fill(system, size)
-                for row, host in results:
+                for (row, host), counts in results[name].items():
                     if row in args.rows or row in SETUP:
-                        results[row, host].append(count(system, f"H={host} N={size}; {ROWS[row]}", host))
-                        print(f"{size:4} {row:20} host {host} {results[row, host][-1]}", file=sys.stderr)
+                        counts.append(count(system, f"H={host} N={size}; {ROWS[row]}", host))
+                        print(f"{name:7} {size:4} {row:20} host {host} {counts[-1]}", file=sys.stderr)
 
     def cell(row: str, host: int, field: str) -> str:
-        return " / ".join(f"{getattr(counts, field):,.0f}" for counts in results[row, host])
+        return " / ".join(f"{getattr(counts, field):,.0f}" for counts in results[args.systems[0]][row, host])
 
     columns = {"Commits": (FAR, "commits"), "Queries": (FAR, "queries"), "Sends": (FAR, "sends"),
                "Processor ms": (NEAR, "processor_ms"), "On a member, ms": (NEAR, "ms"),
                f"{2 * ONE_WAY_MS} ms away": (FAR, "ms")}
     yield markdown([[f"{sizes[0]} / {sizes[1]} of everything", *columns],
                     *([row, *(cell(row, *column) for column in columns.values())] for row in args.rows)])
+    if len(results) == len(SYSTEMS):
+        yield against_baseline(*({row: results[name][row, NEAR] + results[name][row, FAR] for row in args.rows}
+                                 for name in SYSTEMS))

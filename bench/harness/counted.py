@@ -4,6 +4,7 @@ import io
 import json
 import os
 import random
+import statistics
 import tarfile
 import time
 from collections.abc import Iterable
@@ -11,6 +12,7 @@ from pathlib import Path
 
 from .observed import cpu_seconds
 from .quorumfs import TcpQuorumfs
+from .report import markdown
 from .system import System, run
 
 TEXT = b"".join(b"line %d of a small source file\n" % n for n in range(400))
@@ -36,8 +38,8 @@ def shell(system: System, script: str, host: int) -> str:
 
 def prepare(system: System) -> None:
     """Copies the program, because an ordinary user may be unable to reach the build directory."""
-    run("cp", system.settings.build / "quorumfs", system.root)
     if isinstance(system, TcpQuorumfs):
+        run("cp", system.program, system.root)
         system.wait_for("the leader on host 1", system.lead_from_first_node)
 
 
@@ -61,6 +63,18 @@ def count(system: System, script: str, host: int) -> Counts:
     seconds, used = time.monotonic() - start, processor_seconds(system) - used
     return Counts(round(1000 * seconds), round(1000 * used),
                   *(new - old for new, old in zip(counters(system, host), before)))
+
+
+def against_baseline(new: dict[str, list[Counts]], old: dict[str, list[Counts]]) -> str:
+    """Compares the medians of the rows that both builds have run."""
+    def row(title: str) -> list[str]:
+        pairs = [[statistics.median(getattr(counts, field) for counts in rows[title]) for rows in (new, old)]
+                 for field in ("ms", "processor_ms", "commits", "queries")]
+        return [title, *(f"{ours:,.0f} / {theirs:,.0f}" for ours, theirs in pairs),
+                f"{pairs[0][1] / max(pairs[0][0], 1):.2f}x"]
+
+    return markdown([["This build / the baseline", "Milliseconds", "Processor ms", "Commits", "Queries", "Speed"],
+                     *(row(title) for title in new if title in old)])
 
 
 def tree(files: int, top: str = "src") -> list[str]:

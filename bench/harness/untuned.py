@@ -4,7 +4,9 @@
 - `clones` compares a clone of 100,000 files with `cp -a`, and counts the queries of a rollback of one change.
 - `volumes` compares `restore --replace` with `restore`, `volume delete --recursive` with `rm -rf`, and two imports.
 - `floor` unpacks and removes a tree in the default mode, on a follower's and on the leader's host.
-- `databases` runs SQLite, PostgreSQL and warm reads on exclusive mounts."""
+- `databases` runs SQLite, PostgreSQL and warm reads on exclusive mounts.
+
+With the system `old-tls`, a last table compares all but `volumes` with the previous release."""
 import argparse
 import contextlib
 import dataclasses
@@ -13,7 +15,7 @@ import statistics
 from collections.abc import Generator, Iterator
 from pathlib import Path
 
-from .counted import Counts, count, prepare, shell, tree, write_archive
+from .counted import Counts, against_baseline, count, prepare, shell, tree, write_archive
 from .fs_peers import MooseFS
 from .network import Network
 from .quorumfs import TcpQuorumfs
@@ -21,7 +23,8 @@ from .report import markdown, number
 from .system import AS_USER, USER, Settings, System, admit_user
 
 ROWS = ["batches", "clones", "volumes", "floor", "databases"]
-SYSTEMS: dict[str, type[System]] = {"tls": TcpQuorumfs, "moosefs": MooseFS}
+SYSTEMS: dict[str, type[System]] = {"tls": TcpQuorumfs, "moosefs": MooseFS, "old-tls": TcpQuorumfs}
+USUAL_SYSTEMS = ["tls", "moosefs"]
 LEADER, FOLLOWER, CLIENT = 1, 2, 4
 FILES, CLONED_FILES = 1000, 100_000
 CLONE_SHARE_MAX, ROLLBACK_QUERIES_MAX = 0.2, 50
@@ -30,6 +33,7 @@ EXCLUSIVE = ("exclusive", "exclusive,writeback", "exclusive,writeback,pagecache"
 AS_OWNER = " ".join(AS_USER)
 
 Samples = dict[str, dict[str, list[Counts]]]    # workload: variant: each round
+Costs = dict[str, list[Counts]]                 # row: each round
 
 
 def pairs(system: TcpQuorumfs, files: int) -> Iterator[tuple[str, Counts, Counts]]:
@@ -68,17 +72,19 @@ def pairs(system: TcpQuorumfs, files: int) -> Iterator[tuple[str, Counts, Counts
     yield "`restore` with an increment of a tenth, against none", cost("$Q restore --to p4 own.tar increment.tar"), own
 
 
-def batches(system: TcpQuorumfs, files: int) -> str:
+def batches(system: TcpQuorumfs, files: int, costs: Costs) -> str:
     def cell(slow: float, fast: float) -> str:
         return f"{slow:,.0f} ({slow / max(fast, 1):.1f}x)"
 
+    rows = list(pairs(system, files))
+    costs.update({title.partition(", against")[0]: [slow] for title, slow, _ in rows})
     fields = {"Commits": "commits", "Queries": "queries", "Sends": "sends", "Processor ms": "processor_ms"}
     return markdown([[f"{files:,} names", *fields],
                      *([title, *(cell(getattr(slow, field), getattr(fast, field)) for field in fields.values())]
-                       for title, slow, fast in pairs(system, files))])
+                       for title, slow, fast in rows)])
 
 
-def clones(system: TcpQuorumfs, files: int) -> str:
+def clones(system: TcpQuorumfs, files: int, costs: Costs) -> str:
     write_archive(system.root / "source.tar", tree(files))
     system.mount(system.point, FOLLOWER)
     shell(system, "$Q volume create /source; $Q volume create /copy; $Q restore --to /source source.tar", FOLLOWER)
@@ -89,6 +95,8 @@ def clones(system: TcpQuorumfs, files: int) -> str:
     system.unmount(system.point)
     rollback = count(system, "$Q volume rollback /source source", FOLLOWER)
     bare = count(system, "$Q volume rollback /clone clone --no-undo", FOLLOWER)
+    costs.update({"`cp -a`": [copy], "`volume clone`": [clone], "`volume rollback`": [rollback],
+                  "`volume rollback --no-undo`": [bare]})
     return markdown([[f"{files:,} files", "Milliseconds", "Commits", "Queries", "Result", "Target"],
                      *([title, *(f"{value:,}" for value in (cost.ms, cost.commits, cost.queries)), result, target]
                        for title, cost, result, target in [
@@ -206,6 +214,7 @@ def beside_moosefs(samples: Samples) -> str:
 def measure(args: argparse.Namespace, root: Path, settings: Settings) -> Iterator[str]:
     files = max(20, int(FILES * args.scale))
     samples: Samples = {}
+    costs: dict[str, Costs] = {name: {} for name in args.systems}
     admit_user(root)
     with contextlib.ExitStack() as stack:
         network = Network(CLIENT, args.rate, stack)
@@ -213,16 +222,25 @@ def measure(args: argparse.Namespace, root: Path, settings: Settings) -> Iterato
         for name in args.systems:
             with SYSTEMS[name](name, root / name, dataclasses.replace(settings, machine=network)).running() as system:
                 prepare(system)
+                tables: list[str] = []
+                own: Samples = {}
                 if "batches" in args.rows and isinstance(system, TcpQuorumfs):
-                    yield batches(system, files)
+                    tables.append(batches(system, files, costs[name]))
                 if "clones" in args.rows and isinstance(system, TcpQuorumfs):
-                    yield clones(system, max(20, int(CLONED_FILES * args.scale)))
-                if "volumes" in args.rows and isinstance(system, TcpQuorumfs):
-                    yield volumes(system, max(20, int(CLONED_FILES * args.scale)),
-                                  min(IMPORTED_VOLUMES, max(20, int(IMPORTED_VOLUMES * args.scale))))
+                    tables.append(clones(system, max(20, int(CLONED_FILES * args.scale)), costs[name]))
                 if "floor" in args.rows:
-                    floor(system, files // 5, args.rounds or 3, samples)
+                    floor(system, files // 5, args.rounds or 3, own)
                 if "databases" in args.rows:
-                    databases(system, samples)
+                    databases(system, own)
+                if "volumes" in args.rows and isinstance(system, TcpQuorumfs) and name != "old-tls":
+                    tables.append(volumes(system, max(20, int(CLONED_FILES * args.scale)),
+                                          min(IMPORTED_VOLUMES, max(20, int(IMPORTED_VOLUMES * args.scale)))))
+            for title, variants in own.items():
+                costs[name].update({f"{title}: {variant}": rounds for variant, rounds in variants.items()})
+            if name != "old-tls":
+                yield from tables
+                samples.update({title: samples.get(title, {}) | variants for title, variants in own.items()})
     if samples:
         yield beside_moosefs(samples)
+    if {"tls", "old-tls"} <= set(costs):
+        yield against_baseline(costs["tls"], costs["old-tls"])
