@@ -2,11 +2,13 @@
 
 - `batches` compares each command with one that does the same work in batches, so the ratios should be near 1.
 - `clones` compares a clone of 100,000 files with `cp -a`, and counts the queries of a rollback of one change.
-- `volumes` compares `restore --replace` with `restore`, `volume delete --recursive` with `rm -rf`, and two imports.
+- `replace` compares the commits of `restore --replace` with those of `restore`, for 100,000 files.
+- `delete` compares `volume delete --recursive` with `rm -rf`, for as many files.
+- `import` compares the first and the last quarter of 4,000 volumes in `volume import`.
 - `floor` unpacks and removes a tree in the default mode, on a follower's and on the leader's host.
 - `databases` runs SQLite, PostgreSQL and warm reads on exclusive mounts.
 
-With the system `old-tls`, a last table compares all but `volumes` with the previous release."""
+With the system `old-tls`, a last table compares the rows that the previous release can run."""
 import argparse
 import contextlib
 import dataclasses
@@ -22,7 +24,7 @@ from .quorumfs import TcpQuorumfs
 from .report import markdown, number
 from .system import AS_USER, USER, Settings, System, admit_user
 
-ROWS = ["batches", "clones", "volumes", "floor", "databases"]
+ROWS = ["batches", "clones", "replace", "delete", "import", "floor", "databases"]
 SYSTEMS: dict[str, type[System]] = {"tls": TcpQuorumfs, "moosefs": MooseFS, "old-tls": TcpQuorumfs}
 USUAL_SYSTEMS = ["tls", "moosefs"]
 LEADER, FOLLOWER, CLIENT = 1, 2, 4
@@ -117,33 +119,41 @@ def import_volumes(system: TcpQuorumfs, first: int, last: int) -> Counts:
     return count(system, "$Q volume import <volumes.json", FOLLOWER)
 
 
-def volumes(system: TcpQuorumfs, files: int, imported: int) -> str:
+def against_target(heading: str, rows: dict[str, Counts], result: str, target: float) -> str:
+    """The result and the target belong to the last row."""
+    cells = [[title, *(f"{value:,}" for value in (cost.ms, cost.processor_ms, cost.commits)), "-", "-"]
+             for title, cost in rows.items()]
+    cells[-1][-2:] = result, f"{target}"
+    return markdown([[heading, "Milliseconds", "Processor ms", "Commits", "Result", "Target"], *cells])
+
+
+def replacement(system: TcpQuorumfs, files: int) -> str:
     write_archive(system.root / "volume.tar", tree(files))
-    shell(system, "$Q volume create /one; $Q volume create /two; $Q volume export >none.json", FOLLOWER)
-    plain = count(system, "$Q restore --to /one volume.tar", FOLLOWER)
-    shell(system, "$Q restore --to /two volume.tar", FOLLOWER)
-    replace = count(system, "$Q restore --replace --to /one volume.tar", FOLLOWER)
+    shell(system, "$Q volume create /replaced", FOLLOWER)
+    plain = count(system, "$Q restore --to /replaced volume.tar", FOLLOWER)
+    replace = count(system, "$Q restore --replace --to /replaced volume.tar", FOLLOWER)
+    return against_target(f"{files:,} files", {"`restore`": plain, "`restore --replace`": replace},
+                          f"{replace.commits / plain.commits:.2f} of those commits", REPLACE_COMMITS_MAX)
+
+
+def deletion(system: TcpQuorumfs, files: int) -> str:
+    write_archive(system.root / "volume.tar", tree(files))
+    shell(system, "for name in one two; do $Q volume create /$name; $Q restore --to /$name volume.tar; done", FOLLOWER)
     system.mount(system.point, FOLLOWER)
     remove = count(system, "rm -rf mnt/two/*", FOLLOWER)
     delete = count(system, "$Q volume delete --recursive --yes /one", FOLLOWER)
     system.unmount(system.point)
-    quarter = imported // 4
+    return against_target(f"{files:,} files", {"`rm -rf`": remove, "`volume delete --recursive`": delete},
+                          f"{delete.ms / remove.ms:.3f} of that time", DELETE_SHARE_MAX)
+
+
+def imports(system: TcpQuorumfs, quarter: int) -> str:
+    shell(system, "$Q volume export >none.json", FOLLOWER)
     first = import_volumes(system, 0, quarter)
     import_volumes(system, quarter, 3 * quarter)
     last = import_volumes(system, 3 * quarter, 4 * quarter)
-    return markdown([[f"{files:,} files", "Milliseconds", "Processor ms", "Commits", "Result", "Target"],
-                     *([title, *(f"{value:,.0f}" for value in (cost.ms, cost.processor_ms, cost.commits)),
-                        result, target]
-                       for title, cost, result, target in [
-                           ("`restore`", plain, "-", "-"),
-                           ("`restore --replace`", replace, f"{replace.commits / plain.commits:.2f} of those commits",
-                            f"{REPLACE_COMMITS_MAX}"),
-                           ("`rm -rf`", remove, "-", "-"),
-                           ("`volume delete --recursive`", delete, f"{delete.ms / remove.ms:.3f} of that time",
-                            f"{DELETE_SHARE_MAX}"),
-                           (f"`volume import` of the first {quarter:,} volumes", first, "-", "-"),
-                           (f"The same after {3 * quarter:,}", last,
-                            f"{last.processor_ms / max(first.processor_ms, 1):.1f} of that processor time", "1")])])
+    return against_target(f"{quarter:,} volumes", {"`volume import`": first, f"The same after {3 * quarter:,}": last},
+                          f"{last.processor_ms / max(first.processor_ms, 1):.1f} of that processor time", 1)
 
 
 def floor(system: System, files: int, rounds: int, samples: Samples) -> None:
@@ -212,7 +222,9 @@ def beside_moosefs(samples: Samples) -> str:
 
 
 def measure(args: argparse.Namespace, root: Path, settings: Settings) -> Iterator[str]:
-    files = max(20, int(FILES * args.scale))
+    files, many = (max(20, int(amount * args.scale)) for amount in (FILES, CLONED_FILES))
+    new_commands = {"replace": (replacement, many), "delete": (deletion, many),
+                    "import": (imports, max(5, int(IMPORTED_VOLUMES * min(1, args.scale)) // 4))}
     samples: Samples = {}
     costs: dict[str, Costs] = {name: {} for name in args.systems}
     admit_user(root)
@@ -227,14 +239,13 @@ def measure(args: argparse.Namespace, root: Path, settings: Settings) -> Iterato
                 if "batches" in args.rows and isinstance(system, TcpQuorumfs):
                     tables.append(batches(system, files, costs[name]))
                 if "clones" in args.rows and isinstance(system, TcpQuorumfs):
-                    tables.append(clones(system, max(20, int(CLONED_FILES * args.scale)), costs[name]))
+                    tables.append(clones(system, many, costs[name]))
                 if "floor" in args.rows:
                     floor(system, files // 5, args.rounds or 3, own)
                 if "databases" in args.rows:
                     databases(system, own)
-                if "volumes" in args.rows and isinstance(system, TcpQuorumfs) and name != "old-tls":
-                    tables.append(volumes(system, max(20, int(CLONED_FILES * args.scale)),
-                                          min(IMPORTED_VOLUMES, max(20, int(IMPORTED_VOLUMES * args.scale)))))
+                if isinstance(system, TcpQuorumfs) and name != "old-tls":
+                    tables += [work(system, size) for row, (work, size) in new_commands.items() if row in args.rows]
             for title, variants in own.items():
                 costs[name].update({f"{title}: {variant}": rounds for variant, rounds in variants.items()})
             if name != "old-tls":
