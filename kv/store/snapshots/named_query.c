@@ -49,7 +49,7 @@ static bool directory_in(const struct fs *fs, const struct fs_snapshot *snapshot
 {
     struct fs_view view;
     if (snapshot->kind == KV_SNAPSHOT_HIDDEN) return false;
-    if (snapshot->volume && snapshot->volume != fs_volume_of(fs, dir)) return false;
+    if (snapshot->volume && snapshot->volume != dir && snapshot->volume != fs_volume_of(fs, dir)) return false;
     fs_view_open(&view, fs, snapshot, NULL);
     bool found = fs_follow_directory(fs, &(struct fs){.map = view.map}, dir, attr);
     fs_view_close(&view);
@@ -79,7 +79,7 @@ static int read_list(const struct fs *fs, uint64_t dir, const struct kv_op *op, 
 {
     struct fs_snapshot snapshot = {.name = op->name};
     struct fs_attr attr;
-    const uint64_t volume = fs_volume_of(fs, dir);
+    const uint64_t volume = op->ino & KV_LIST_OWN ? dir : fs_volume_of(fs, dir);
     bool more;
     if (op->name.n > FS_NAME_MAX) return -ENAMETOOLONG;
     while ((more = (op->ino & KV_LIST_OWN ? fs_volume_snapshot_next_named
@@ -120,9 +120,13 @@ static int query_list(const struct fs *fs, const struct kv_op *op, struct kv__re
         *attr = (struct fs_attr){.ino = op->ino, .mode = LIST_MODE, .nlink = 1};
         return 0;
     }
-    if (fs_getattr(fs, fs_untagged(op->ino & ~KV_LIST_OWN), &dir) || !S_ISDIR(dir.mode)) return -ESTALE;
-    const bool only_own = op->ino & KV_LIST_OWN;
-    if (only_own && !fs_volume_snapshot_next(fs, dir.ino, 0, &snapshot)) return -ENOENT;
+    const uint64_t ino = fs_untagged(op->ino & ~KV_LIST_OWN);
+    const bool only_own = op->ino & KV_LIST_OWN, has_own = only_own && ino && fs_volume_snapshot_next(fs, ino, 0, &snapshot);
+    const bool exists = fs_getattr(fs, ino, &dir) == 0 && S_ISDIR(dir.mode);
+    /* A standby keeps the snapshots of a deleted volume. */
+    if (!exists && !(has_own && directory_in(fs, &snapshot, ino, &dir))) return -ESTALE;
+    if (only_own && !has_own) return -ENOENT;
+    dir.ino = ino;
     switch (op->code) {
     case KV_GETATTR:
         *attr = list_attributes(fs, &dir);
@@ -136,7 +140,7 @@ static int query_list(const struct fs *fs, const struct kv_op *op, struct kv__re
     case KV_LOOKUP:
         *attr = slice_eq(op->name, slice_str("..")) ? dir : list_attributes(fs, &dir);
         if (slice_eq(op->name, slice_str("..")) || slice_eq(op->name, slice_str("."))) return 0;
-        if (!fs_snapshot_named_in(fs, fs_volume_of(fs, dir.ino), op->name, &snapshot)) return -ENOENT;
+        if (!fs_snapshot_named_in(fs, only_own ? ino : fs_volume_of(fs, ino), op->name, &snapshot)) return -ENOENT;
         if (only_own && !snapshot.volume) return -ENOENT;
         return directory_in(fs, &snapshot, dir.ino, attr) ? 0 : -ENOENT;
     default:

@@ -1,11 +1,14 @@
 /* standby_root.c - presents the root of a standby as the directory of its snapshots, with the link `latest`.
  *
  * The current tree is inconsistent during a transfer, so no query reaches it. A standby grants no leases, and a mount
- * therefore shows the real root as soon as the cluster is promoted. */
+ * therefore shows the real root as soon as the cluster is promoted. For the same reason, the snapshots of a volume appear
+ * in its root within each snapshot of the cluster. */
 #include <sys/stat.h>
 
 #include "base/format.h"
+#include "fs/snapshots/of_volume.h"
 #include "kv/path.h"
+#include "kv/proto/volume_snapshots.h"
 #include "kv/proto/wire.h"
 #include "kv/store/snapshots/named.h"
 #include "kv/store/standbys/standby.h"
@@ -24,11 +27,18 @@ static bool seeks_latest_snapshot(const struct kv__store *st, const struct kv_op
            !fs_snapshot_named(&st->fs, LATEST, &manual);
 }
 
+static bool seeks_volume_history(const struct kv__store *st, const struct kv_op *op)
+{
+    struct fs_snapshot snapshot;
+    return op->code == KV_LOOKUP && slice_eq(op->name, slice_str(KV_SNAPSHOTS_NAME)) && fs_tag_of(op->ino) &&
+           fs_tag_of(op->ino) != FS_TAG_LIST && fs_snapshot_tagged(&st->fs, op->ino, &snapshot) && !snapshot.volume;
+}
+
 bool kv__standby_root_answers(const struct kv__store *st, const struct kv_op *op)
 {
     struct slice key = op->name;
     if (st->site != KV_SITE_STANDBY) return false;
-    if (seeks_latest_snapshot(st, op)) return true;
+    if (seeks_latest_snapshot(st, op) || seeks_volume_history(st, op)) return true;
     if (kv_kind_of(op->code) == KV_KIND_FILE_QUERY) return !fs_tag_of(op->ino) || is_link(op->ino);
     if (op->code == KV_GET) return !slice_eq(kv_path_next(&key), slice_str(KV_SNAPSHOTS_NAME));
     return op->code == KV_LIST || op->code == KV_LEASE_PAGE;
@@ -84,6 +94,16 @@ static int look_up_latest(const struct kv__store *st, struct kv_op op, struct kv
 {
     struct fs_attr link;
     return find_link(st, kv__site_state(st).base.id, &link, &op.name) ? kv__named_query(st, &op, res) : -ENOENT;
+}
+
+/* A real entry of that name hides the snapshots. */
+static int look_up_volume_history(const struct kv__store *st, const struct kv_op *op, struct kv__result *res)
+{
+    const uint64_t dir = fs_untagged(op->ino);
+    const int err = kv__named_query(st, op, res);
+    if (err != -ENOENT && err != -ENODATA) return err;
+    if (!dir || !fs_volume_snapshot_next(&st->fs, dir, 0, &(struct fs_snapshot){0})) return err;
+    return kv__named_query(st, &(struct kv_op){.code = KV_GETATTR, .ino = dir | FS_TAG_LIST | KV_LIST_OWN}, res);
 }
 
 /* Removes `head` from the key and returns 0. A key without it becomes empty, and the result is its order. */
@@ -142,6 +162,7 @@ int kv__standby_root_query(const struct kv__store *st, const struct kv_op *op, s
     if (kv_kind_of(op->code) != KV_KIND_FILE_QUERY) return QE_STANDBY;
     if (is_link(op->ino)) return query_link(st, op, &res->reply);
     if (seeks_latest_snapshot(st, op)) return look_up_latest(st, *op, res);
+    if (seeks_volume_history(st, op)) return look_up_volume_history(st, op, res);
     if (op->ino != FS_ROOT_INO) return -ESTALE;
     if (op->code == KV_LOOKUP && slice_eq(op->name, LATEST)) return find_latest(st, &res->reply.attr) ? 0 : -ENOENT;
     struct kv_op of_list = *op;

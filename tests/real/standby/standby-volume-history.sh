@@ -1,0 +1,42 @@
+#!/usr/bin/env bash
+# limit: 200
+# An owner gets a file back from the snapshots that a standby has taken of a volume, also after the volume is deleted.
+# shellcheck source=tests/real/lib/pairs.sh
+. "$TOP/tests/real/lib/pairs.sh"
+as_user() { setpriv --reuid 1234 --regid 1234 --clear-groups "$@"; }
+chmod a+rx "$WORK" "$WORK/.."
+site home init
+on home snapshot schedule --off
+on home volume create /db --no-scheduled-snapshots
+on home snapshot schedule --volume /db --daily 3
+mkdir home/mnt/plain
+echo orders | tee home/mnt/db/{table,secret}
+site vault init --standby "$(token home)"
+copy home vault
+first=$V/mnt/$(readlink vault/mnt/latest) latest=$V/mnt/latest
+chmod go= home/mnt/db/secret
+echo ruined >home/mnt/db/table
+on home snapshot delete --all --volume /db
+copy home vault
+
+say "every copy shows them in the volume's root, and nowhere else"
+name=$(ls "$latest/db/.snapshots")
+[[ $name == daily-* ]] || die "the snapshots are '$name'"
+for root in "$latest" "$first" "$latest"; do expect 0 '^orders$' as_user cat "$root/db/.snapshots/$name/table"; done
+expect 1 "Permission denied" as_user cat "$latest/db/.snapshots/$name/secret"
+for dir in . plain "db/.snapshots/$name"; do refute test -e "$latest/$dir/.snapshots"; done
+[ "$(ls -A "$latest/db")" = $'secret\ntable' ]
+on vault backup -q --snapshot "$name" --path /db - | tar -xO table | grep -qx orders
+
+say "the manual's command"
+manual_example STANDBY "An old version from a volume" |
+    sed "s|ssh vault \([^>]*\)/mnt/quorumfs|\1$V/mnt|; s|/mnt/quorumfs|$WORK/home/mnt|; s|daily-[^/]*|$name|" | bash -ex
+grep -qx orders home/mnt/db/table.restored
+
+say "they outlast the volume, but only for root"
+on home volume delete --recursive --yes /db
+copy home vault
+refute test -e "$latest/db"
+[ "$(ls "$first/db/.snapshots")" = "$name" ]
+grep -qx orders "$first/db/.snapshots/$name/table"
+expect 1 "Stale file handle" as_user cat "$first/db/.snapshots/$name/secret"
