@@ -13,7 +13,6 @@
 #include "base/format.h"
 #include "kv/proto/compression.h"
 #include "kv/proto/scan.h"
-#include "kv/proto/volume_snapshots.h"
 #include "util/number.h"
 
 /* budget_df() holds back this fraction, four segments and the write-back credit. Segments have 16 MiB by default. */
@@ -122,77 +121,42 @@ static uint64_t list_expirable(struct backup_job *job, bool keeps_day, struct bu
     return summary.totals.retained;
 }
 
+/* Runs a dry run of kv/proto/scan.h. *freed stays as it is after an error. */
+static int ask_freed(struct backup_job *job, struct kv_op op, uint64_t *freed)
+{
+    struct backup__request request = {0};
+    struct fs_du_item item;
+    int err = job->err;
+    for (; !err && !request.reply.off; op.off++) {
+        backup__start(job, &request, &op);
+        err = backup__finish(job, &request);
+        for (struct reader in = reader_of(request.reply.data); !err && kv_scan_item_next(&in, &item);)
+            if (item.kind == FS_DU_SNAPSHOTS) *freed = item.amount.bytes;
+    }
+    buf_free(&request.data);
+    return err;
+}
+
 /* Returns what the leader can free by deleting snapshots, or all that they retain if it cannot compute that now. */
 static uint64_t ask_retained(struct backup_job *job)
 {
-    struct backup__request request = {0};
     struct buf ids = {0};
     struct kv_reply policy;
-    struct fs_du_item item;
     if (backup__call(job, &(struct kv_op){.code = KV_WHEN_FULL_GET}, &policy) || policy.off == KV_WHEN_FULL_KEEP)
         return 0;
     uint64_t retained = list_expirable(job, policy.off == KV_WHEN_FULL_KEEP_DAY, &ids);
     if (!ids.n) return 0;
-    for (struct kv_op op = {.code = KV_SNAPSHOT_DRY_RUN, .data = buf_slice(&ids)}; !request.reply.off; op.off++) {
-        backup__start(job, &request, &op);
-        if (backup__finish(job, &request) || job->err) break;
-        for (struct reader in = reader_of(request.reply.data); kv_scan_item_next(&in, &item);)
-            if (item.kind == FS_DU_SNAPSHOTS) retained = item.amount.bytes;
-    }
-    buf_free(&request.data);
+    ask_freed(job, (struct kv_op){.code = KV_SNAPSHOT_DRY_RUN, .data = buf_slice(&ids)}, &retained);
     buf_free(&ids);
     return retained;
 }
 
-/* Returns 0 if the snapshot lacks or omits the directory. */
-static uint64_t bytes_in_snapshot(struct backup_job *job, uint64_t dir, uint32_t id)
+/* A leader that cannot tell yet, during an upgrade, promises no space. */
+static void ask_emptying(struct preflight *p, uint64_t volume)
 {
-    struct backup__request request = {0};
-    struct fs_du_item item;
-    uint64_t bytes = 0;
-    for (struct kv_op op = {.code = KV_DU, .ino = dir | fs_snapshot_tag(id)}; id && !request.reply.off; op.off++) {
-        backup__start(job, &request, &op);
-        const int err = backup__finish(job, &request);
-        if (err && err != -ENOENT && err != -ESTALE && err != -ENODATA)
-            backup_fail(job, err, "cannot read the size of a snapshot: %s", err_text(err));
-        if (err || job->err) break;
-        for (struct reader in = reader_of(request.reply.data); kv_scan_item_next(&in, &item);)
-            if (item.kind == FS_DU_PATH) bytes = item.amount.bytes;
-    }
-    buf_free(&request.data);
-    return bytes;
-}
-
-/* Returns the most of a volume's present data that snapshots can retain. Data that an older snapshot shares with the
- * present is also in the newer ones, unless those are scheduled and omit the volume. */
-static uint64_t ask_shared(struct backup_job *job, uint64_t volume)
-{
-    enum { MANUAL, SCHEDULED, OF_VOLUME, SORTS };
-    uint32_t newest[SORTS] = {0};
-    struct backup__request request = {0};
-    struct kv_volume_history history;
-    struct kv_reply policy;
-    struct fs_snapshot s = {0};
-    const bool expires =
-        !backup__call(job, &(struct kv_op){.code = KV_WHEN_FULL_GET}, &policy) && policy.off == KV_WHEN_FULL_DELETE;
-    for (unsigned count = KV_SNAPSHOT_PAGE; count == KV_SNAPSHOT_PAGE;) {
-        backup__start(job, &request, &(struct kv_op){.code = KV_SNAPSHOT_LIST, .off = s.id});
-        if (backup__finish(job, &request)) break;
-        struct reader in = reader_of(request.reply.data);
-        if (!kv_snapshot_summary_decode(&in, &(struct kv_snapshot_summary){0})) break;
-        for (count = 0; kv_snapshot_next(&in, &s); count++)
-            newest[s.kind == KV_SNAPSHOT_MANUAL ? MANUAL : SCHEDULED] = s.id;
-    }
-    if (expires) newest[SCHEDULED] = 0;
-    backup__start(job, &request, &(struct kv_op){.code = KV_VSNAP_LIST, .ino = volume});
-    if (!backup__finish(job, &request)) {
-        struct reader in = reader_of(request.reply.data);
-        for (kv_volume_history_next(&in, &history); kv_snapshot_next(&in, &s);) newest[OF_VOLUME] = s.id;
-    }
-    buf_free(&request.data);
-    uint64_t most = 0;
-    for (unsigned sort = 0; sort < SORTS; sort++) most = max_u64(most, bytes_in_snapshot(job, volume, newest[sort]));
-    return most;
+    const int err = ask_freed(p->job, (struct kv_op){.code = KV_DU, .ino = volume, .flags = KV_DU_EMPTYING}, &p->freed);
+    if (err && err != -EINVAL)
+        backup_fail(p->job, err, "cannot find out what the present files would free: %s", err_text(err));
 }
 
 static int check_files(const struct preflight *p, uint64_t files)
@@ -258,9 +222,11 @@ static void check_disks(const struct preflight *p, bool compresses)
         buf_printf(&text, "delete files or snapshots, or add a disk with `quorumfs disk add`");
     if (p->job->restore.before_replacing && !p->job->restore.frees_space)
         buf_printf(&text, ". With --no-undo, the restore uses the space of the present files, which are then lost");
-    if (p->job->restore.frees_space && p->freed < p->df.used.bytes)
-        buf_printf(&text, ". Snapshots may retain %s of the present files; see `quorumfs snapshot list`",
-                   size_text(p->df.used.bytes - p->freed, size));
+    if (p->job->restore.frees_space)
+        buf_printf(&text,
+                   ". The present files would free %s of space, which excludes what they share with a clone or with a "
+                   "snapshot of `quorumfs snapshot list`",
+                   size_text(p->freed, size));
     if (may_fit(p, bytes))
         backup__warn(p->job, "the files may not fit%s: %s",
                      p->retained ? ", and the leader may delete scheduled snapshots for them" : "",
@@ -280,7 +246,7 @@ bool backup__preflight(struct backup_job *job, const struct backup_input *inputs
     if (job->err || ask_free_space(&p, dir) || check_volume(&p) || check_files(&p, demand.peak_files)) return true;
     if (p.plain > p.df.avail) {
         p.retained = ask_retained(job);
-        if (job->restore.frees_space) p.freed = p.df.used.bytes - min_u64(p.df.used.bytes, ask_shared(job, dir));
+        if (job->restore.frees_space) ask_emptying(&p, dir);
         if (demand.marked && !job->files_only && !job->restore.before_replacing) backup__offer_parity(job);
         p.coding_gain = backup__coding_gain(job, dir, demand.marked);
         p.packed = read_inputs(&p, true, NULL).peak;

@@ -16,6 +16,9 @@ struct fs_dry_run;
 
 /* `copy` is a snapshot of fs->map that omap_rollback() has made writable. It stays the caller's. `ids` are u32. */
 struct fs_dry_run *fs_dry_run_new(const struct fs *fs, struct omap *copy, struct slice ids);
+/* Makes the result what emptying a volume would free once those snapshots are gone, including its reservations. Data
+ * that a snapshot, a backup or a file elsewhere shares does not count. Call it before the first step. */
+void fs_dry_run_empty(struct fs_dry_run *run, uint64_t volume);
 /* Accepts NULL. */
 void fs_dry_run_free(struct fs_dry_run *run);
 /* Does at most the work of one fs_sweep(). Returns true when *out is complete. A missing snapshot frees nothing. */

@@ -10,7 +10,12 @@
 
 #include "fs/accounts/du.h"
 
-enum { KV_DU_BY_USER = 1 };
+enum {
+    KV_DU_BY_USER = 1,
+    /* Makes the DU of a volume a dry run of emptying it, after the leader has deleted the snapshots that it would give
+     * up for space. A leader before 0.14.0 answers EINVAL. */
+    KV_DU_EMPTYING = 2,
+};
 
 /* The name of an FS_DU_SESSION is that of its mount. */
 void kv_scan_item_encode(const struct fs_du_item *item, struct buf *out);

@@ -5,6 +5,8 @@
 
 #include "fs/snapshots/dry_run.h"
 #include "kv/proto/scan.h"
+#include "kv/store/snapshots/last_day.h"
+#include "kv/store/snapshots/named.h"
 
 enum {
     STEP_ROWS = 256,  /* The loop runs several steps before it polls the network again. */
@@ -93,12 +95,24 @@ static void put_item(void *ctx, const struct fs_du_item *item)
     kv_scan_item_encode(&named, &scan->page);
 }
 
+static void start_emptying(const struct kv_server *s, struct scan *scan)
+{
+    struct buf ids = {0};
+    const uint32_t kept = kv__last_day_snapshot(s->store, clock_wall(s->clock));
+    for (struct fs_snapshot snapshot = {0}; fs_snapshot_next(&s->store->fs, snapshot.id, &snapshot);)
+        if (snapshot.id != kept && kv__named_expirable(s->store, &snapshot)) put_u32(&ids, snapshot.id);
+    scan->dry_run = fs_dry_run_new(&s->store->fs, scan->map, buf_slice(&ids));
+    fs_dry_run_empty(scan->dry_run, scan->ino);
+    buf_free(&ids);
+}
+
 static int start(const struct kv__query *q)
 {
     const struct fs *fs = &q->server->store->fs;
     const struct kv_op *op = &q->op;
     size_t ids = op->data.n / sizeof(uint32_t);
-    if (op->flags & ~(uint32_t)KV_DU_BY_USER || op->data.n % sizeof(uint32_t) || ids > FS_SNAPSHOTS_MAX) return -EINVAL;
+    if (op->flags > KV_DU_EMPTYING || op->data.n % sizeof(uint32_t) || ids > FS_SNAPSHOTS_MAX) return -EINVAL;
+    if (op->flags == KV_DU_EMPTYING && !fs_volume_get(fs, op->ino, &(struct fs_volume){0})) return -EINVAL;
     kv__scans_forget(q->conn);
     struct scan *scan = slot_of(q->server->scans, NULL);
     if (!scan) return -EUSERS;
@@ -111,7 +125,9 @@ static int start(const struct kv__query *q)
     omap_rollback(scan->map, omap_snapshot(fs->map));
     const struct fs_du_request request = {
         .ino = op->ino, .depth = op->len, .by_user = op->flags & KV_DU_BY_USER, .emit = put_item, .ctx = scan};
-    if (op->code == KV_DU)
+    if (op->flags == KV_DU_EMPTYING)
+        start_emptying(q->server, scan);
+    else if (op->code == KV_DU)
         scan->du = fs_du_new(&(struct fs){.map = scan->map, .level = fs->level}, &request);
     else
         scan->dry_run = fs_dry_run_new(fs, scan->map, op->data);

@@ -212,13 +212,14 @@ static void du_explains_the_data_without_a_name(void **state)
 
 /* ---- dry runs ---- */
 
-static struct fs_dry_run_result dry_run(const struct world *w, struct slice ids)
+static struct fs_dry_run_result dry_run(const struct world *w, struct slice ids, uint64_t volume)
 {
     struct fs_dry_run_result result;
     uint64_t digest = omap_digest(w->fs.map);
     struct omap *copy = omap_new();
     omap_rollback(copy, omap_snapshot(w->fs.map));
     struct fs_dry_run *run = fs_dry_run_new(&w->fs, copy, ids);
+    if (volume) fs_dry_run_empty(run, volume);
     while (!fs_dry_run_step(run, &result)) continue;
     fs_dry_run_free(run);
     omap_free(copy);
@@ -245,7 +246,7 @@ static struct fs_dry_run_result check_deletion(unsigned choice, bool backup)
     if (backup) sweep(w);
     if (backup) fs_pin(&w->fs, BACKUP, w->entries / 2);
 
-    struct fs_dry_run_result predicted = dry_run(w, buf_slice(&ids));
+    struct fs_dry_run_result predicted = dry_run(w, buf_slice(&ids), 0);
     sweep(w);
     world_check(w);
     uint64_t live = w->live_bytes;
@@ -271,6 +272,30 @@ static void a_dry_run_predicts_the_deletion_of_any_set(void **state)
     assert_true(pinned > 0);
 }
 
+static void a_dry_run_of_a_volume_counts_only_what_nothing_else_keeps(void **state)
+{
+    enum { FILES = 4, PIECES = 3000 };
+    struct world *w = start();
+    struct fs_attr volume;
+    uint64_t files[FILES];
+    assert_int_equal(fs_volume_create(&w->fs, &w->ctx, FS_ROOT_INO, S("v"), &(struct fs_volume){0}, &volume), 0);
+    for (unsigned i = 0; i < FILES; i++) files[i] = world_file(w, volume.ino, (char[]){(char)('a' + i), 0});
+    assert_int_equal(world_write(w, files[0], 0, data, sizeof data), 0);
+    const uint32_t snapshot = take(w);
+    const uint64_t outside = world_file(w, FS_ROOT_INO, "clone");
+    assert_int_equal(world_write(w, outside, sizeof data, data, sizeof data), 0);
+    assert_int_equal(world_write(w, files[1], 0, data, sizeof data), 0);
+    assert_int_equal(fs_copy_range(&w->fs, &w->ctx, files[1], 0, outside, 0, sizeof data, NULL), sizeof data);
+    assert_int_equal(dry_run(w, S(""), volume.ino).freed, 0);
+    assert_int_equal(dry_run(w, slice_of(&snapshot, sizeof snapshot), volume.ino).freed, sizeof data);
+
+    for (uint64_t i = 0; i < PIECES; i++) assert_int_equal(world_write(w, files[2], 2 * i * sizeof data, data, sizeof data), 0);
+    assert_int_equal(fs_copy_range(&w->fs, &w->ctx, files[2], 0, files[3], 0, sizeof data, NULL), sizeof data);
+    assert_int_equal(fs_fallocate(&w->fs, &w->ctx, files[3], 0, MIB, MIB, NULL), 0);
+    assert_int_equal(dry_run(w, S(""), volume.ino).freed, PIECES * sizeof data + MIB);
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -278,6 +303,7 @@ int main(void)
         cmocka_unit_test(du_of_a_snapshot_passes_many_newer_names_in_steps),
         cmocka_unit_test(du_explains_the_data_without_a_name),
         cmocka_unit_test(a_dry_run_predicts_the_deletion_of_any_set),
+        cmocka_unit_test(a_dry_run_of_a_volume_counts_only_what_nothing_else_keeps),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
