@@ -22,6 +22,7 @@ struct pass {
     struct backup__pipeline pipeline;
     enum backup__purpose purpose;
     const char *path;
+    const uint32_t *owner; /* of the only directories to enter, or NULL */
     struct buf found; /* struct subdirectory; each precedes those below it */
 };
 
@@ -29,6 +30,8 @@ static int judge(struct backup_job *job, int err, const char *path)
 {
     return err ? backup_fail(job, err, "cannot delete " PATH_FORMAT ": %s", path, err_text(err)) : job->err;
 }
+
+static int unless_gone(int err) { return err == -ENOENT ? 0 : err; }
 
 static void submit(struct pass *p, uint64_t ino, struct kv_op op)
 {
@@ -53,6 +56,7 @@ static void remove_entry(struct pass *p, uint64_t dir, struct slice name, const 
     if (examines && (S_ISREG(attr->mode) || S_ISDIR(attr->mode)))
         submit(p, attr->ino, (struct kv_op){.code = KV_SETFLAGS, .mode = FS_FLAGS_ALL});
     if (!S_ISDIR(attr->mode)) return submit(p, dir, (struct kv_op){.code = KV_UNLINK, .name = name});
+    if (p->owner && attr->uid != *p->owner) return;
     const struct subdirectory below = {dir, attr->ino, str_printf("%.*s", (int)name.n, (const char *)name.p)};
     buf_append(&p->found, &below, sizeof below);
 }
@@ -68,7 +72,8 @@ static void remove_leaves(struct pass *p, uint64_t dir)
         const struct kv_op op = {.code = KV_READDIR, .ino = dir, .name = buf_slice(&after), .len = PAGE_BYTES};
         backup__pipeline_gather(&p->pipeline);
         backup__start(job, &request, &op);
-        judge(job, backup__finish(job, &request), p->path);
+        const int err = backup__finish(job, &request);
+        if (judge(job, unless_gone(err), p->path) || err) break;
         for (struct reader in = reader_of(request.reply.data); !job->err && kv_dirent_next(&in, &name, &attr);) {
             buf_clear(&after);
             put_bytes(&after, name);
@@ -79,12 +84,12 @@ static void remove_leaves(struct pass *p, uint64_t dir)
     buf_free(&after);
 }
 
-static void run_pass(struct backup_job *job, uint64_t top, const char *path, enum backup__purpose purpose)
+static void run_pass(struct backup_job *job, uint64_t top, const char *path, enum backup__purpose purpose, const uint32_t *owner)
 {
-    struct pass p = {.purpose = purpose, .path = path};
+    struct pass p = {.purpose = purpose, .path = path, .owner = owner};
     struct subdirectory dir;
     backup__pipeline_init(&p.pipeline, job, false);
-    submit(&p, top, (struct kv_op){.code = KV_SETFLAGS, .mode = FS_FLAGS_PROTECTING});
+    if (!owner) submit(&p, top, (struct kv_op){.code = KV_SETFLAGS, .mode = FS_FLAGS_PROTECTING});
     backup__pipeline_drain(&p.pipeline);
     remove_leaves(&p, top);
     for (size_t at = 0; at < p.found.n; at += sizeof dir) {
@@ -104,9 +109,17 @@ int backup__empty(struct backup_job *job, uint64_t dir, const char *path)
 {
     struct kv_reply left;
     check(dir != FS_ROOT_INO);
-    run_pass(job, dir, path, PIPELINE_TRIES_DELETING);
-    if (!judge(job, backup__call(job, &(struct kv_op){.code = KV_GETATTR, .ino = dir}, &left), path) && left.attr.size)
-        run_pass(job, dir, path, PIPELINE_DELETES);
+    run_pass(job, dir, path, PIPELINE_TRIES_DELETING, NULL);
+    const int err = backup__call(job, &(struct kv_op){.code = KV_GETATTR, .ino = dir}, &left);
+    if (!judge(job, unless_gone(err), path) && !err && left.attr.size) run_pass(job, dir, path, PIPELINE_DELETES, NULL);
+    return job->err;
+}
+
+int backup__remove_as_owner(struct backup_job *job, uint64_t parent, struct slice name, const struct fs_attr *dir,
+                            const char *path)
+{
+    run_pass(job, dir->ino, path, PIPELINE_TRIES_DELETING, &dir->uid);
+    backup__call(job, &(struct kv_op){.code = KV_RMDIR, .ino = parent, .name = name}, &(struct kv_reply){0});
     return job->err;
 }
 
@@ -123,8 +136,7 @@ static int delete_snapshots(struct backup_job *job, uint64_t volume, const char 
     struct reader in = reader_of(request.reply.data);
     for (kv_volume_history_next(&in, &history); !job->err && kv_snapshot_next(&in, &snapshot);) {
         const struct kv_op op = {.code = KV_VSNAP_DELETE, .ino = volume, .name = snapshot.name};
-        const int err = backup__call(job, &op, &(struct kv_reply){0});
-        judge(job, err == -ENOENT ? 0 : err, path);
+        judge(job, unless_gone(backup__call(job, &op, &(struct kv_reply){0})), path);
     }
     buf_free(&request.data);
     return job->err;

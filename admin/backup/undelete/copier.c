@@ -105,7 +105,7 @@ static void pop(struct backup__copier *c)
     conclude_time(dir);
     const bool keeps_mark = dir->volume && dir->volume->volume.unfinished;
     if (dir->volume) finish_volume(c, dir);
-    if (dir->marked && !keeps_mark && dir->draft) dir->draft->marked = backup__inode_hold(dir->inode);
+    if (dir->marked && !keeps_mark && dir->draft) dir->draft->loses_mark = true;
     if (dir->marked && !keeps_mark && !dir->draft) backup__inode_conclude(dir->inode, &unmark);
     if (dir->marked && dir->may_have_user_mark)
         backup__inode_conclude(dir->inode, &(struct kv_op){.code = KV_REMOVEXATTR, .name = slice_str(FS_USER_MARK)});
@@ -227,7 +227,9 @@ static struct backup__inode *create(const struct backup__member *member, struct 
     struct kv_op op = backup__creation(member, at.draft ? slice_str(at.draft->name.text) : name_at(at));
     if (S_ISDIR(op.mode)) op.mode = S_IFDIR | DRAFT_MODE;
     if (S_ISDIR(op.mode) && at.draft) op.uid = 0;
-    return backup__inode_create(at.dir, &op, at.shown);
+    struct backup__inode *inode = backup__inode_create(at.dir, &op, at.shown);
+    if (at.draft) at.draft->inode = backup__inode_hold(inode);
+    return inode;
 }
 
 /* Returns the place for a new object, which is a draft unless it is regular, hidden already, below the top of a

@@ -25,7 +25,8 @@ struct backup__draft {
     struct backup__draft_name name;
     char *path;                   /* that it is to get */
     struct backup__member member; /* A directory gets these attributes last. */
-    struct backup__inode *marked; /* a reference to it if it is to lose its mark */
+    struct backup__inode *inode;  /* a reference to it */
+    bool loses_mark;
     struct backup__draft *next;
 };
 
@@ -105,11 +106,11 @@ void backup__copier_begin_change(struct backup__copier *c);
 
 /* ---- copier_drafts.c ---- */
 
-/* Discards what earlier runs have left for this name in a directory. */
-void backup__drafts_discard_earlier(struct backup__copier *c, uint64_t parent, struct slice name);
+/* Discards what earlier runs have left for c->shown in its directory. */
+void backup__drafts_discard_earlier(struct backup__copier *c, uint64_t parent);
 /* Does that, and returns the draft that the caller is to create for c->shown. */
 struct backup__draft *backup__drafts_add(struct backup__copier *c, uint64_t parent, struct slice name);
-/* Gives all drafts their names, unless the job has failed. All their changes must have been submitted. */
+/* Gives all drafts their names, or discards them if the job has failed. All their changes must have been submitted. */
 void backup__drafts_publish(struct backup__copier *c);
 
 /* ---- undelete.c ---- */

@@ -17,65 +17,78 @@ static struct kv_op rename_op(uint64_t parent, struct slice from, struct slice t
         .code = KV_RENAME, .ino = parent, .name = from, .ino2 = parent, .name2 = to, .flags = FS_RENAME_NOREPLACE};
 }
 
-static bool is_still_named(struct backup_job *job, uint64_t parent, struct slice draft, uint64_t ino)
+/* Returns 0 if there is no such entry. */
+static uint64_t number_of(struct backup_job *job, uint64_t parent, struct slice name)
 {
     struct kv_reply found;
-    return !backup__call(job, &(struct kv_op){.code = KV_LOOKUP, .ino = parent, .name = draft}, &found) &&
-           found.attr.ino == ino;
+    return backup__call(job, &(struct kv_op){.code = KV_LOOKUP, .ino = parent, .name = name}, &found) ? 0 : found.attr.ino;
 }
 
 /* A volume that a run still holds cannot be renamed. Holding it keeps that run from publishing it. */
 static bool hold_draft(struct backup_job *job, uint64_t parent, struct slice draft, uint64_t ino, const char *path)
 {
     struct fs_volume_settings settings;
-    return is_still_named(job, parent, draft, ino) && backup__settings_of(job, ino, &settings) &&
-           settings.volume.id == ino && !backup__hold(job, ino, path) && is_still_named(job, parent, draft, ino);
+    return number_of(job, parent, draft) == ino && backup__settings_of(job, ino, &settings) &&
+           settings.volume.id == ino && !backup__hold(job, ino, path) && number_of(job, parent, draft) == ino;
 }
 
-/* Anybody who may write to the parent can choose the name, but only an undelete can set the mark. */
-static void discard(struct backup_job *job, uint64_t parent, struct slice draft, struct slice name, const char *path)
+/* Anybody who may write to the parent can choose the name. Only an undelete with an identity can set the mark, and only
+ * a directory's owner can set its mode and times. */
+static void discard(struct backup_job *job, uint64_t parent, struct slice draft, const struct fs_attr *attr,
+                    const char *path)
 {
-    struct kv_reply found;
-    const struct backup__draft_name taken = backup__draft_name(name, io_random());
+    struct slice above = slice_str(path);
+    const struct backup__draft_name taken = backup__draft_name(kv_path_last(&above), io_random());
     const struct kv_op take = rename_op(parent, draft, slice_str(taken.text));
-    if (backup__call(job, &(struct kv_op){.code = KV_LOOKUP, .ino = parent, .name = draft}, &found)) return;
-    const struct fs_attr *attr = &found.attr;
-    if (S_ISDIR(attr->mode) && backup_unfinished(job, NULL, attr)) {
-        const bool is_taken = backup__call(job, &take, &(struct kv_reply){0}) == 0;
-        if (is_taken || hold_draft(job, parent, draft, attr->ino, path))
+    const bool is_marked = backup_unfinished(job, NULL, attr);
+    if (is_marked || (S_ISDIR(attr->mode) && backup__is_users_draft(attr))) {
+        const bool is_taken =
+            backup__call(job, &take, &(struct kv_reply){0}) == 0 && number_of(job, parent, take.name2) == attr->ino;
+        if (is_taken && !is_marked)
+            backup__remove_as_owner(job, parent, take.name2, attr, path);
+        else if (is_taken || (is_marked && hold_draft(job, parent, draft, attr->ino, path)))
             backup__remove(job, parent, is_taken ? take.name2 : draft, attr->ino, path);
     } else if (!S_ISREG(attr->mode)) {
         const struct kv_op op = {.code = S_ISDIR(attr->mode) ? KV_RMDIR : KV_UNLINK, .ino = parent, .name = draft};
-        backup__call(job, &op, &found);
+        backup__call(job, &op, &(struct kv_reply){0});
     }
+    if (job->err == -ENOENT || job->err == -ENOTEMPTY) job->err = 0; /* Another run is at work there. */
 }
 
-void backup__drafts_discard_earlier(struct backup__copier *c, uint64_t parent, struct slice name)
+/* Discards the drafts for a path, or only one of them, whatever it is called by now. */
+static void discard_drafts(struct backup__copier *c, struct backup_job *job, uint64_t parent, const char *path, const struct backup__draft *only)
 {
     struct backup__request request = {0};
     struct fs_attr attr;
-    struct slice entry;
-    const struct backup__draft_name any = backup__draft_name(name, 0);
+    struct slice entry, above = slice_str(path);
+    const struct backup__draft_name any = backup__draft_name(kv_path_last(&above), 0);
     const struct kv_op op = {
         .code = KV_READDIR, .ino = parent, .name = slice_of(any.text, DRAFT_STEM_BYTES), .len = LISTING_BYTES};
-    backup__pipeline_gather(&c->pipeline);
-    backup__start(c->job, &request, &op);
-    backup__finish(c->job, &request);
+    backup__start(job, &request, &op);
+    backup__finish(job, &request);
     for (struct reader in = reader_of(request.reply.data);
          kv_dirent_next(&in, &entry, &attr) && slice_starts_with(entry, op.name);) {
+        if (only && attr.ino != backup__inode_number(only->inode) && !slice_eq(entry, slice_str(only->name.text)))
+            continue;
         backup__pipeline_drain(&c->pipeline);
-        const bool changed = c->job->changed; /* Discarding leaves nothing incomplete. */
-        discard(c->job, op.ino, entry, name, backup__text(&c->shown));
-        c->job->changed = changed;
+        const bool changed = job->changed; /* Discarding leaves nothing incomplete. */
+        if (!job->err) discard(job, parent, entry, &attr, path);
+        job->changed = changed;
     }
     buf_free(&request.data);
+}
+
+void backup__drafts_discard_earlier(struct backup__copier *c, uint64_t parent)
+{
+    backup__pipeline_gather(&c->pipeline);
+    discard_drafts(c, c->job, parent, backup__text(&c->shown), NULL);
 }
 
 struct backup__draft *backup__drafts_add(struct backup__copier *c, uint64_t parent, struct slice name)
 {
     struct backup__draft *draft = xmalloc(sizeof *draft);
     check(parent || c->job->err);
-    backup__drafts_discard_earlier(c, parent, name);
+    backup__drafts_discard_earlier(c, parent);
     *draft = (struct backup__draft){.parent = parent,
                                     .name = backup__draft_name(name, c->pending->run),
                                     .path = str_printf("%s", backup__text(&c->shown)),
@@ -91,21 +104,32 @@ static void submit(struct backup__copier *c, const struct backup__draft *d, uint
     backup__inode_release(inode);
 }
 
-/* After a shortage, the draft would keep the space that the next attempt needs. */
+/* Returns whether the job has failed because another run has taken the draft, or the name that it was to get. */
+static bool has_lost(struct backup_job *job, const struct backup__draft *d, int err)
+{
+    struct slice above = slice_str(d->path);
+    if (err != -ENOENT && err != -ESTALE && err != -EEXIST) return false;
+    const uint64_t own = backup__inode_number(d->inode), named = number_of(job, d->parent, kv_path_last(&above));
+    return own && named != own && (named || !number_of(job, d->parent, slice_str(d->name.text))) && !job->err;
+}
+
+/* No run continues a draft, so it stays only if the cluster cannot be asked to remove it. */
 static void abandon(struct backup__copier *c, const struct backup__draft *d)
 {
     struct backup_job job = *c->job;
     struct slice above = slice_str(d->path);
-    const struct slice name = kv_path_last(&above), draft = slice_str(d->name.text);
-    char *path = str_printf("%.*s/%s", (int)above.n, (const char *)above.p, d->name.text);
+    kv_path_last(&above);
     const bool is_cut_off = job.err == -ETIMEDOUT || job.err == -EINTR || job.err == QE_SESSION;
     if (!is_cut_off) job.err = 0;
-    if (c->job->err == -EDQUOT || c->job->err == -ENOSPC) discard(&job, d->parent, draft, name, path);
-    const struct kv_op find = {.code = KV_LOOKUP, .ino = d->parent, .name = draft};
-    if (!c->pending->has_named_draft && job.warn && backup__call(&job, &find, &(struct kv_reply){0}) != -ENOENT) {
-        backup__warn(c->job, DRAFT_ADVICE, path);
-        c->pending->has_named_draft = true;
+    if (has_lost(&job, d, c->job->err)) {
+        c->job->err = 0;
+        backup_fail(c->job, -EEXIST, DRAFT_LOST, d->path);
     }
+    if (!job.err) discard_drafts(c, &job, d->parent, d->path, d);
+    if (c->pending->has_named_draft || !job.warn) return;
+    c->pending->has_named_draft = job.err || number_of(&job, d->parent, slice_str(d->name.text));
+    char *path = str_printf("%.*s/%s", (int)above.n, (const char *)above.p, d->name.text);
+    if (c->pending->has_named_draft) backup__warn(c->job, DRAFT_ADVICE, path);
     free(path);
 }
 
@@ -122,8 +146,8 @@ void backup__drafts_publish(struct backup__copier *c)
     for (struct backup__draft *d; (d = c->pending->drafts); free(d)) {
         c->pending->drafts = d->next;
         if (c->job->err) abandon(c, d);
-        if (d->marked) backup__inode_change(d->marked, &unmark);
-        backup__inode_release(d->marked);
+        if (d->loses_mark) backup__inode_change(d->inode, &unmark);
+        backup__inode_release(d->inode);
         backup__member_free(&d->member);
         free(d->path);
     }

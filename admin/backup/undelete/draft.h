@@ -1,7 +1,10 @@
 /* draft.h - what both kinds of undelete know about unfinished objects.
  *
  * A missing tree is built as a *draft*, which is a private directory with a hidden name beside it. The draft gets the
- * real name when it is whole. No run continues a draft. It discards those that earlier runs have left for that name. */
+ * real name when it is whole. No run continues a draft. It discards those that earlier runs have left for that name.
+ *
+ * Nothing tells whether such a run is still alive. If it is, it finds its draft renamed, fails, and removes what the
+ * other run could not. Two runs can therefore delete the same draft at once, and neither takes that for an error. */
 #ifndef QFS_BACKUP_DRAFT_H
 #define QFS_BACKUP_DRAFT_H
 
@@ -15,8 +18,12 @@
 #define DRAFT_PREFIX ".unfinished-undelete."
 #define DRAFT_ADVICE                                                                                                   \
     "an unfinished copy is left in " PATH_FORMAT "; repeating the command removes it, and so does `rm -r`"
+#define DRAFT_LOST                                                                                                     \
+    "another command has just created " PATH_FORMAT " or begun to restore it; when that has ended, repeat this one"
 /* The mode of a directory that awaits its attributes. No program has a use for the sticky bit on a private one. */
 #define DRAFT_MODE (S_ISVTX | S_IRWXU)
+/* A user's draft has this atime, in nanoseconds, from when it loses that mode until it has its name. */
+#define DRAFT_ATIME 1
 
 struct backup__draft_name {
     char text[sizeof DRAFT_PREFIX "0123456789abcdef.0123456789abcdef"];
@@ -33,6 +40,11 @@ static inline struct backup__draft_name backup__draft_name(struct slice name, ui
 static inline bool backup__is_draft(struct slice name)
 {
     return name.n > DRAFT_STEM_BYTES && slice_starts_with(name, slice_str(DRAFT_PREFIX));
+}
+
+static inline bool backup__is_users_draft(const struct fs_attr *dir)
+{
+    return (dir->mode & (S_ISVTX | S_IRWXG | S_IRWXO)) == S_ISVTX || dir->atime == DRAFT_ATIME;
 }
 
 /* A rollback creates its directories in place, as the undelete of 0.13.0 did. Returns whether `found` is one of those

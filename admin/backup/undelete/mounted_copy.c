@@ -342,18 +342,27 @@ static int visit_children(struct copy *c, const struct entry *e, struct listing 
 
 static bool is_draft(const struct entry *e) { return e->draft_end == strlen(e->path); }
 
-/* After a shortage, the draft would keep the space that the next attempt needs. */
-static void finish_draft(struct task *t)
+/* The failures that follow from the loss of a draft would hide their cause. */
+static int fail_as_loser(struct backup_job *job, const char *path)
+{
+    if (job->err == -ENOENT || job->err == -ESTALE) job->err = 0;
+    return backup_fail(job, -EEXIST, DRAFT_LOST, path);
+}
+
+/* No run continues a draft, so a failure removes it. */
+static void finish_draft(struct task *t, struct timespec atime)
 {
     struct backup_job *job = t->copy->job;
     const struct entry *e = &t->entry;
     if (!t->err && !job->err) t->err = mounted__draft_publish(e->to_dir, e->to, t->to);
-    if (t->err == -EEXIST) fail_at(t->copy, e->path, t->err);
-    const int err = job->err ? job->err : t->err;
-    job->changed |= !err;
-    if (!err || ((err == -EDQUOT || err == -ENOSPC) && mounted__draft_discard(e->to_dir, e->to) == 0)) return;
+    if (!t->err && !job->err) {
+        job->changed = true;
+        futimens(t->to, (struct timespec[]){atime, {.tv_nsec = UTIME_OMIT}});
+        return;
+    }
+    if (t->err == -EEXIST || !mounted__draft_is_held(e->to_dir, e->to, t->to)) fail_as_loser(job, e->path);
     char *path = path_in_draft(e);
-    backup__warn(job, DRAFT_ADVICE, path);
+    if (mounted__draft_abandon(e->to_dir, e->to, t->to)) backup__warn(job, DRAFT_ADVICE, path);
     free(path);
 }
 
@@ -364,9 +373,11 @@ static void finish_directory(struct mounted__task *base)
     struct copy *c = t->copy;
     const bool is_top = t->to == c->top, failed = t->err || c->job->err;
     if (!failed && is_top && fgetxattr(t->to, FS_USER_MARK, NULL, 0) >= 0) fremovexattr(t->to, FS_USER_MARK);
+    const struct timespec atime = t->entry.st.st_atim;
+    if (is_draft(&t->entry)) t->entry.st.st_atim = (struct timespec){.tv_nsec = DRAFT_ATIME};
     if (!failed && t->unfinished) t->err = copy_attributes(t, t->from.fd, t->to);
     if (!failed && t->unfinished && !t->err) count(c, &t->entry.st, t->same_group);
-    if (is_draft(&t->entry)) finish_draft(t);
+    if (is_draft(&t->entry)) finish_draft(t, atime);
     if (is_top) c->top = -1;
     close(t->to);
     listing_close(&t->from);
@@ -409,6 +420,7 @@ static int copy_directory(struct copy *c, struct entry *e, bool exists)
     if (!err && !exists) err = result_of(mkdirat(e->to_dir, name, DRAFT_MODE));
     const int to = err ? -1 : openat(e->to_dir, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     if (!err) err = result_of(to);
+    if (from.fd >= 0 && is_draft(e) && (err == -EEXIST || err == -ENOENT)) fail_as_loser(c->job, e->path);
     if (err)
         listing_close(&from);
     else

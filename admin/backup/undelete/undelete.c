@@ -69,7 +69,7 @@ static void restore_object(struct backup__copier *c, struct backup__member *memb
     int err = backup__copier_look_up(c, name, &found);
     /* Somebody may have created the object since an earlier run began its draft. */
     if (!err && name.n && found.ino != member->attr.ino && !c->clones && (c->resuming || !member->path.n))
-        backup__drafts_discard_earlier(c, backup__inode_number(backup__copier_current(c)->inode), name);
+        backup__drafts_discard_earlier(c, backup__inode_number(backup__copier_current(c)->inode));
     if (err == -ENOENT)
         backup__copier_copy(c, member, NULL);
     else if (!err)

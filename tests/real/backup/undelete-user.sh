@@ -92,6 +92,37 @@ for call in mkdirat linkat fchmod renameat2; do
         refute grep unfinished <(ls -A "$M/ann")
     done
 done
+
+say "root removes the draft of a user's run that it completes"
+# signalled SIGNAL CALL runs ann's undelete, and sends it the signal after the first such call in the volume's root.
+signalled() {
+    exec strace -D -f -o trace -P "$M/ann" -e "inject=$2:signal=$1:when=1" setpriv --reuid 2001 --regid 2001 --groups 3000 \
+        "$WORK/quorumfs" undelete --from a-second "$P" &>printed
+}
+is_whole_without_draft() {
+    describe "$P" | diff wanted -
+    [ "$(ls -A "$M/ann")" = paper ] || die "a draft is left: $(ls -A "$M/ann")"
+}
+for call in mkdirat renameat2; do
+    rm -r "$P"
+    (signalled KILL $call) && die "the run was not killed at $call"
+    [ $call = mkdirat ] || compgen -G "$M/ann/.unfinished-undelete.*/draft"
+    undelete env --from a-second "$P"
+    is_whole_without_draft
+done
+
+say "the loser of two runs says so, and leaves no draft"
+for winner in ann env mkdir; do
+    rm -rf "$P" trace
+    signalled STOP mkdirat &
+    until_ok 30 grep -q "stopped by SIGSTOP" trace
+    if [ $winner = mkdir ]; then ann mkdir "$P"; else undelete $winner --from a-second "$P"; fi
+    kill -CONT $!
+    exits_with 1 $!
+    [[ $(<printed) == *"another command"* && $(<printed) != *"unfinished copy"* ]] || die "$(<printed)"
+    [ $winner != mkdir ] || { [ "$(ls -A "$M/ann")" = paper ] && continue; }
+    is_whole_without_draft
+done
 rm -r "$P"
 expect 0 "from the snapshot 'b-third'" undelete ann "$P"
 

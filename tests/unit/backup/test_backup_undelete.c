@@ -34,6 +34,8 @@ static struct {
     unsigned changes_left; /* until the job is killed; 0: no limit */
     const char *victim;    /* the name of a file that is written just before the request that would remove it */
     struct kv_call late_write;
+    struct backup_job *rival; /* restores /above/t to /above/copy while another job waits, */
+    unsigned waits_left;      /* after so many waits */
     int archive; /* the one being written */
     char aside[sizeof "kept-volume-0123456789abcdef"];
 } rig;
@@ -65,7 +67,15 @@ void __wrap_backup__sink_write(struct backup__sink *sink, struct slice bytes)
 
 void __wrap_backup__sink_flush(struct backup__sink *sink) {}
 void __wrap_backup__sink_close(struct backup__sink *sink) {}
-void __wrap_io_loop_run(struct io_loop *loop) { assert_true(fake_step(&rig.world->f)); }
+
+void __wrap_io_loop_run(struct io_loop *loop)
+{
+    if (rig.waits_left && --rig.waits_left == 0)
+        backup_undelete(rig.rival, "/above/t", "/above/copy");
+    else
+        assert_true(fake_step(&rig.world->f));
+}
+
 void __wrap_io_loop_stop(struct io_loop *loop) {}
 struct clock *__wrap_io_clock(struct io_loop *loop) { return &rig.world->f.clock; }
 
@@ -1061,6 +1071,53 @@ static void discarding_a_draft_does_not_make_a_refused_undelete_incomplete(void 
     end_world();
 }
 
+static void undelete_discards_a_users_draft_but_no_directory_of_another_in_it(void **state)
+{
+    const struct backup__draft_name draft = backup__draft_name(slice_str("copy"), OWNER);
+    const struct fs_snapshot snapshot = start_world(1);
+    const uint64_t above = ino_of("above"), dir = make(above, draft.text, S_IFDIR | DRAFT_MODE);
+    const uint64_t own = make_file(make(dir, "own", S_IFDIR | 0500), "file"), foreign = make(dir, "d", S_IFDIR | 0777);
+    const uint64_t kept = make_file(foreign, "file");
+    change((struct kv_op){.code = KV_SETATTR, .ino = foreign, .flags = FS_SET_UID, .uid = OWNER + 1});
+    undelete_to(&snapshot, "/above/t", "/above/copy", NULL);
+    assert_int_equal(fs_getattr(store(), own, &(struct fs_attr){0}), -ENOENT);
+    assert_int_equal(fs_child(store(), foreign, slice_str("file"), NULL), kept);
+    end_world();
+}
+
+/* Returns how many of the two runs have lost, or -1 if the first has ended before the second was to begin. */
+static int race_undeletes(unsigned waits)
+{
+    const struct fs_snapshot snapshot = start_world(1);
+    const uint64_t before = entries_of(ino_of("above"));
+    struct backup_job jobs[] = {job_for(&snapshot, NULL), job_for(&snapshot, NULL)};
+    char *wanted = describe_as_above("above/t", false);
+    int lost = 0;
+    jobs[1].kv = client(rig.world, ++rig.seed, false);
+    rig.rival = &jobs[1];
+    rig.waits_left = waits;
+    backup_undelete(&jobs[0], "/above/t", "/above/copy");
+    for (size_t i = 0; i < 2; i++) {
+        if (jobs[i].err) assert_outcome(&jobs[i], "another command");
+        lost += jobs[i].err != 0;
+    }
+    assert_true(lost < 2 && is_described_by("above/copy", wanted));
+    assert_int_equal(entries_of(ino_of("above")), before + 1);
+    if (rig.waits_left) lost = -1;
+    rig.waits_left = 0;
+    free(wanted);
+    kv_client_free(jobs[1].kv);
+    end_world();
+    return lost;
+}
+
+static void the_loser_of_two_undeletes_says_so_and_leaves_no_draft(void **state)
+{
+    int losers = 0;
+    for (int waits = 1, lost; (lost = race_undeletes((unsigned)waits)) >= 0; waits += 3) losers += lost;
+    assert_true(losers > 5);
+}
+
 static void undelete_takes_no_draft_from_a_snapshot(void **state)
 {
     start_world(1);
@@ -1366,6 +1423,8 @@ int main(void)
         cmocka_unit_test(undelete_discards_no_directory_that_only_has_the_name_of_a_draft),
         cmocka_unit_test(undelete_spares_a_draft_that_another_run_has_just_published),
         cmocka_unit_test(discarding_a_draft_does_not_make_a_refused_undelete_incomplete),
+        cmocka_unit_test(undelete_discards_a_users_draft_but_no_directory_of_another_in_it),
+        cmocka_unit_test(the_loser_of_two_undeletes_says_so_and_leaves_no_draft),
         cmocka_unit_test(undelete_takes_no_draft_from_a_snapshot),
         cmocka_unit_test(undelete_completes_the_directories_of_0_13),
         cmocka_unit_test(a_deletion_keeps_the_snapshots_until_the_files_are_gone),
