@@ -120,7 +120,7 @@ typedef void backup_name_fn(void *ctx, uint64_t ino, const char *path);
 /* For a snapshot of the cluster, `volume_key` is empty. */
 void backup_find_names(struct backup_job *job, const struct fs_snapshot *snapshot, struct slice volume_key,
                        const struct omap *inodes, backup_name_fn *report, void *ctx);
-/* Appends the reply to a VSNAP_LIST for the key, or nothing if a survivor is too old. Returns job->err. */
+/* Fills an empty buffer with the reply to a VSNAP_LIST for the key, unless a survivor is too old. Returns job->err. */
 int backup_list_volume_snapshots(struct backup_job *job, struct slice key, struct buf *reply);
 /* Returns whether the snapshot has this inode, but not at this path. */
 bool backup_has_moved(struct backup_job *job, const struct fs_snapshot *snapshot, uint64_t ino, const char *path);

@@ -71,8 +71,7 @@ static bool set_aside(struct backup__carried *c, struct fs_attr top, struct slic
 {
     char name[sizeof "kept-volume-0123456789abcdef"];
     struct backup_job *job = c->volumes->job;
-    struct kv_reply reply;
-    struct buf from = backup__volumes_path(c->volumes, path);
+    SCOPED_BUF from = backup__volumes_path(c->volumes, path);
     struct slice parent = path;
     struct fs_attr dir = top;
     snprintf(name, sizeof name, ASIDE_FORMAT, hash64(job->archive.id, path.p, path.n));
@@ -85,7 +84,7 @@ static bool set_aside(struct backup__carried *c, struct fs_attr top, struct slic
     rename.ino = dir.ino;
     if (!err) err = backup__walk(job, rename.name, KV_PATH_FIND, &dir);
     const bool has_files = !err && dir.size;
-    if (has_files) err = backup__call(job, &rename, &reply);
+    if (has_files) err = backup__call(job, &rename, NULL);
     if (err) backup__restore_failed(job, err, backup__text(&from));
     if (has_files && !err) {
         backup__volumes_move(c->volumes, path, rename.name2);
@@ -94,42 +93,36 @@ static bool set_aside(struct backup__carried *c, struct fs_attr top, struct slic
                      "increment omits; its earlier files are in '%s' at the top of the target",
                      backup__text(&from), name);
     }
-    buf_free(&from);
     return has_files;
 }
 
 /* Appends the entries of a directory to `list`, and the number and path of each subdirectory to `queue`. */
 static void list_directory(struct backup_job *job, uint64_t dir, struct buf *path, struct buf *list, struct buf *queue)
 {
-    struct backup__request request = {0};
-    struct buf after = {0};
+    SCOPED_BUF page = {0}, after = {0};
     struct fs_attr attr;
-    while (!request.reply.off && !job->err) {
-        backup__start(job, &request,
-                      &(struct kv_op){.code = KV_READDIR, .ino = dir, .name = buf_slice(&after), .len = LISTING_BYTES});
-        int err = backup__finish(job, &request);
+    for (struct kv_reply reply = {0}; !reply.off && !job->err;) {
+        const struct kv_op op = {.code = KV_READDIR, .ino = dir, .name = buf_slice(&after), .len = LISTING_BYTES};
+        const int err = backup__ask(job, &op, &reply, &page);
         if (err < 0) backup__restore_failed(job, err, backup__text(path));
-        struct reader in = reader_of(request.reply.data);
+        struct reader in = reader_of(reply.data);
         for (struct slice name; err >= 0 && kv_dirent_next(&in, &name, &attr);) {
-            struct buf child = backup__joined(buf_slice(path), name);
+            SCOPED_BUF child = backup__joined(buf_slice(path), name);
             backup__list_add(list, S_ISDIR(attr.mode) ? REMOVED_DIRECTORY : REMOVED_FILE, buf_slice(&child));
             if (S_ISDIR(attr.mode)) {
                 put_u64(queue, attr.ino);
                 put_slice32(queue, buf_slice(&child));
             }
-            buf_free(&child);
             buf_clear(&after);
             put_bytes(&after, name);
         }
     }
-    buf_free(&after);
-    buf_free(&request.data);
 }
 
 /* Appends everything below a directory to `list`, with each directory before its entries. */
 static void list_tree(struct backup_job *job, struct fs_attr at, struct slice top, struct buf *list)
 {
-    struct buf queue = {0}, path = {0};
+    SCOPED_BUF queue = {0}, path = {0};
     put_bytes(&path, top);
     int err = backup__walk(job, top, KV_PATH_FIND, &at);
     if (err) backup__restore_failed(job, err, backup__text(&path));
@@ -142,8 +135,6 @@ static void list_tree(struct backup_job *job, struct fs_attr at, struct slice to
         done = queue.n - reader_left(&in);
         list_directory(job, dir, &path, list, &queue);
     }
-    buf_free(&queue);
-    buf_free(&path);
 }
 
 /* The increment was made against an empty view of these volumes, so it cannot list what they have in the target. */
@@ -190,13 +181,12 @@ void backup__carried_report(const struct backup__carried *c, struct fs_attr top)
     for (struct omission o; !job->err && next_omission(&in, c->last, &o); job->omitted++) {
         struct kv_reply now;
         struct fs_attr dir = top;
-        struct buf path = backup__volumes_path(c->volumes, o.path);
+        SCOPED_BUF path = backup__volumes_path(c->volumes, o.path);
         const bool has_files = backup__walk(job, o.path, KV_PATH_FIND, &dir) == 0 &&
                                backup__call(job, &(struct kv_op){.code = KV_GETATTR, .ino = dir.ino}, &now) == 0 &&
                                now.attr.size;
         backup__warn(job, "the volume " PATH_FORMAT " %s, because the %s was made from a scheduled snapshot",
                      backup__text(&path), has_files ? "has the files of an earlier archive" : "is empty",
                      job->archive.base_id ? "last increment" : "backup");
-        buf_free(&path);
     }
 }

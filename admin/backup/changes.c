@@ -71,28 +71,25 @@ int backup__changes_fetch(struct backup_job *job, const struct backup__tree tree
                        .off = trees[0].handle & ~KV_SCAN_FOLLOW,
                        .off2 = trees[1].handle & ~KV_SCAN_FOLLOW,
                        .name = buf_slice(start)};
-    struct backup__request request = {0};
+    struct kv_reply reply = {0};
     struct backup__scan rival = {0};
     struct fs_position at = {0};
-    struct buf position = {0};
+    SCOPED_BUF position = {0}, page = {0};
     int err = 0;
-    for (uint64_t pages = 0; !err && request.reply.off < FS_PATH_PASSES; pages++) {
+    for (uint64_t pages = 0; !err && reply.off < FS_PATH_PASSES; pages++) {
         buf_clear(&position);
         fs_position_encode(&at, &position);
         op.data = buf_slice(&position);
-        op.mode = (uint32_t)request.reply.off | flags;
-        backup__start(job, &request, &op);
-        err = backup__finish(job, &request);
-        struct reader in = reader_of(request.reply.data);
+        op.mode = (uint32_t)reply.off | flags;
+        err = backup__ask(job, &op, &reply, &page);
+        struct reader in = reader_of(reply.data);
         at = fs_position_decode(&in);
-        if (!err) err = request.reply.off > FS_PATH_PASSES ? QE_FRAME : take_changes(start, &in, changes);
+        if (!err) err = reply.off > FS_PATH_PASSES ? QE_FRAME : take_changes(start, &in, changes);
         if (!err && pages == FREE_PAGES) backup__scan_open(&rival, job, trees[0], start);
         if (!err && (count_of(changes) > most || (rival.job && scan_ends_soon(&rival)))) err = -E2BIG;
     }
     if (rival.job) backup__scan_close(&rival);
     sort_and_merge(changes);
-    buf_free(&position);
-    buf_free(&request.data);
     return err;
 }
 
@@ -126,11 +123,10 @@ static bool has_whole_links(struct backup_job *job, struct backup__tree tree, co
         count_name(files, attr, false);
         if (!change->found.below || !S_ISDIR(attr->mode)) continue;
         struct backup__scan scan;
-        struct buf path = backup__joined(buf_slice(start), buf_slice(&change->path));
+        SCOPED_BUF path = backup__joined(buf_slice(start), buf_slice(&change->path));
         backup__scan_open(&scan, job, tree, &path);
         while (backup__scan_next(&scan)) count_name(files, &scan.member.attr, true);
         backup__scan_close(&scan);
-        buf_free(&path);
     }
     for (omap_seek(&it, files, slice_of("", 1)); it.valid && whole; omap_next(&it)) {
         struct names names;

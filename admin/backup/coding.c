@@ -12,14 +12,10 @@
 /* Returns whether the cluster codes its old data. */
 static bool ask_status(struct backup_job *job, struct kv_copies_status *status)
 {
-    struct backup__request request = {0};
+    SCOPED_BUF data = {0};
     const struct kv_op op = kv_op_copies_status();
-    if (job->err) return false;
-    backup__start(job, &request, &op);
-    int err = backup__finish(job, &request);
-    if (!err) err = kv_copies_status_decode(request.reply.data, status);
-    buf_free(&request.data);
-    return !err && status->parity.columns && status->effective;
+    return !backup__ask(job, &op, NULL, &data) && !kv_copies_status_decode(buf_slice(&data), status) &&
+           status->parity.columns && status->effective;
 }
 
 void backup__offer_parity(struct backup_job *job)
@@ -28,7 +24,7 @@ void backup__offer_parity(struct backup_job *job)
     struct kv_copies_status status = {0};
     if (job->has_offered_parity) return;
     job->has_offered_parity = true;
-    backup__call(job, &op, &(struct kv_reply){0});
+    backup__call(job, &op, NULL);
     if (!ask_status(job, &status) && status.effective)
         backup__warn(job, "a volume has --parity, but %s", kv_parity_obstacle(&status));
 }

@@ -20,9 +20,8 @@ void backup__compression_describe(struct backup_job *job, struct backup__member 
 /* The query ensures that the client has heard of the change before it sends any data. */
 static int turn_on(struct backup_job *job)
 {
-    struct kv_reply reply;
-    int err = backup__call(job, &(struct kv_op){.code = KV_COMPRESSION_SET, .mode = 1}, &reply);
-    return err ? err : backup__call(job, &(struct kv_op){.code = KV_GETATTR, .ino = FS_ROOT_INO}, &reply);
+    int err = backup__call(job, &(struct kv_op){.code = KV_COMPRESSION_SET, .mode = 1}, NULL);
+    return err ? err : backup__call(job, &(struct kv_op){.code = KV_GETATTR, .ino = FS_ROOT_INO}, NULL);
 }
 
 /* Returns NULL for an error that makes the restore fail. */

@@ -27,13 +27,12 @@ struct creation {
 /* All backups of one directory in one named snapshot have the same id, so that an increment can name its base. */
 static uint64_t id_of(const struct creation *c, const struct fs_snapshot *snapshot)
 {
-    struct buf text = {0};
+    SCOPED_BUF text = {0};
     put_i64(&text, snapshot->time);
     put_u64(&text, snapshot->index);
     put_u32(&text, snapshot->id);
     put_bytes(&text, buf_slice(&c->dir));
     uint64_t id = hash64(0, text.p, text.n);
-    buf_free(&text);
     return max_u64(id, 1);
 }
 
@@ -75,13 +74,12 @@ static int open_trees(struct creation *c)
 
 static uint64_t estimate_size(struct creation *c)
 {
-    struct backup__request request = {0};
+    SCOPED_BUF data = {0};
     struct kv_statfs statfs = {0};
     if (c->job->since || c->dir.n) return c->increment.bytes;
     if (c->job->snapshot) return c->job->snapshot->bytes;
-    backup__start(c->job, &request, &(struct kv_op){.code = KV_STATFS});
-    if (backup__finish(c->job, &request) == 0) kv_statfs_decode(request.reply.data, &statfs);
-    buf_free(&request.data);
+    if (!backup__ask(c->job, &(struct kv_op){.code = KV_STATFS}, NULL, &data))
+        kv_statfs_decode(buf_slice(&data), &statfs);
     return statfs.used.bytes;
 }
 
@@ -91,7 +89,7 @@ static uint64_t estimate_size(struct creation *c)
 static void resolve_link(struct creation *c, struct backup__member *member)
 {
     struct slice key = slice_of(&member->attr.ino, sizeof member->attr.ino), stored;
-    struct buf row = {0};
+    SCOPED_BUF row = {0};
     member->hard_link = omap_get(c->links, key, &stored);
     uint32_t left = (member->hard_link ? load_u32(stored.p) : member->attr.nlink) - 1;
     if (member->hard_link) {
@@ -106,7 +104,6 @@ static void resolve_link(struct creation *c, struct backup__member *member)
         omap_put(c->links, key, buf_slice(&row));
     else
         omap_del(c->links, key);
-    buf_free(&row);
 }
 
 static void take_member(struct creation *c, struct backup__member *member)
@@ -157,9 +154,8 @@ static void check_increment(struct creation *c)
 /* An increment does not know what its base has left out. A new ctime makes it try the file again. */
 static void mark_for_next_increment(struct creation *c, struct backup__member *member)
 {
-    struct kv_reply reply;
     struct kv_op touch = {.code = KV_SETATTR, .ino = member->attr.ino, .flags = FS_SET_CTIME};
-    int err = backup__call(c->job, &touch, &reply);
+    int err = backup__call(c->job, &touch, NULL);
     if (err && err != -ENOENT && err != -ESTALE)
         backup__warn(c->job,
                      "cannot mark " PATH_FORMAT " for the next increment: %s; make a full backup if its data returns",
@@ -228,18 +224,16 @@ static void pass_warning(void *job, const char *text) { backup__warn(job, "%s", 
 
 static void warn_of_kept_pages(struct creation *c)
 {
-    struct buf list = {0};
+    SCOPED_BUF list = {0};
     backup__list_kept_pages(c->job, buf_slice(&c->dir), &list);
     kv_kept_explain(buf_slice(&list), "this backup", pass_warning, c->job);
-    buf_free(&list);
 }
 
 static void describe_time(const struct backup_job *job, struct backup__member *top)
 {
-    struct buf text = {0};
+    SCOPED_BUF text = {0};
     buf_printf(&text, "%" PRIu64, job->archive.time_s);
     backup__member_add_xattr(top, slice_str(TIME_XATTR), buf_slice(&text));
-    buf_free(&text);
 }
 
 static void write_tree(struct creation *c, int fd, bool compress)

@@ -26,23 +26,21 @@ static uint64_t measure_data(struct backup__demand *d, struct backup__reader *re
 static void replace_file(struct backup__demand *d, struct slice path, uint64_t bytes)
 {
     uint8_t row[sizeof bytes];
-    uint64_t hash = hash64(0, path.p, path.n);
-    struct slice key = slice_of(&hash, sizeof hash), earlier;
-    if (omap_get(d->files, key, &earlier)) d->bytes -= load_u64(earlier.p);
+    struct slice earlier;
+    if (backup__paths_get(d->files, path, &earlier)) d->bytes -= load_u64(earlier.p);
     store_u64(row, bytes);
     if (bytes)
-        omap_put(d->files, key, slice_of(row, sizeof row));
+        backup__paths_put(d->files, path, slice_of(row, sizeof row));
     else
-        omap_del(d->files, key);
+        backup__paths_remove(d->files, path);
 }
 
 static void count_file(struct backup__demand *d, struct slice path, bool may_be_replaced)
 {
-    const uint64_t hash = hash64(0, path.p, path.n);
     if (!may_be_replaced)
         d->final_files++;
     else if (omap_count(d->names) < PATHS_MAX)
-        omap_put(d->names, slice_of(&hash, sizeof hash), slice_str(""));
+        backup__paths_add(d->names, path);
     d->peak_files = max_u64(d->peak_files, d->final_files + omap_count(d->names));
 }
 
@@ -52,19 +50,15 @@ static void subtract_removals(struct backup__demand *d, struct backup__reader *r
     const char *list = backup__text(&d->plain);
     for (const char *entry = list; entry < list + d->plain.n; entry += strlen(entry) + 1) {
         if (!entry[0]) continue;
-        const uint64_t hash = hash64(0, entry + 1, strlen(entry + 1));
-        omap_del(d->names, slice_of(&hash, sizeof hash));
+        backup__paths_remove(d->names, slice_str(entry + 1));
         if (entry[0] == REMOVED_FILE) replace_file(d, slice_str(entry + 1), 0);
     }
 }
 
 static bool is_in_parity_volume(const struct backup__demand *d, struct slice path)
 {
-    for (size_t end = 0; omap_count(d->parity_volumes) && end < path.n; end++) {
-        if (end && path.p[end] != '/') continue;
-        const uint64_t hash = hash64(0, path.p, end);
-        if (omap_get(d->parity_volumes, slice_of(&hash, sizeof hash), &(struct slice){0})) return true;
-    }
+    for (size_t end = 0; omap_count(d->parity_volumes) && end < path.n; end++)
+        if ((!end || path.p[end] == '/') && backup__paths_have(d->parity_volumes, slice_of(path.p, end))) return true;
     return false;
 }
 
@@ -74,10 +68,7 @@ static void add_member(struct backup__demand *d, struct backup__reader *reader)
     bool is_backup = reader->job->archive.index != 0;
     if (is_backup && member->path.n == 0) d->had_compression = backup__member_has_xattr(member, COMPRESSION_XATTR);
     uint64_t bytes = measure_data(d, reader);
-    if (is_backup && backup__member_has_parity(member)) {
-        const uint64_t hash = hash64(0, member->path.n ? member->path.p : (const uint8_t *)"", member->path.n);
-        omap_put(d->parity_volumes, slice_of(&hash, sizeof hash), slice_str(""));
-    }
+    if (is_backup && backup__member_has_parity(member)) backup__paths_add(d->parity_volumes, buf_slice(&member->path));
     if (is_in_parity_volume(d, buf_slice(&member->path))) d->marked += bytes;
     const bool may_be_replaced = d->has_increments || !is_backup;
     if (reader->job->restore.before_replacing && member->path.n && !member->hard_link)

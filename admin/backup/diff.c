@@ -41,9 +41,8 @@ static bool starts_in_omitted(const struct comparison *c)
 
 static void report_member(const struct comparison *c, enum backup_difference kind, const struct backup__member *member)
 {
-    struct buf path = backup__joined(c->scanned, buf_slice(&member->path));
+    SCOPED_BUF path = backup__joined(c->scanned, buf_slice(&member->path));
     c->report(c->ctx, kind, buf_slice(&path), &member->attr);
-    buf_free(&path);
 }
 
 /* The files of a volume that the older tree omits count as added. */
@@ -64,11 +63,10 @@ static void scan_below(struct comparison *c, enum backup_difference kind, struct
 {
     static const struct buf nothing;
     struct backup__tree trees[2] = {c->trees[0], c->trees[1]};
-    struct buf path = backup__joined(buf_slice(&c->start), below);
+    SCOPED_BUF path = backup__joined(buf_slice(&c->start), below);
     c->scanned = below;
     if (kind != BACKUP_CHANGED) trees[kind == BACKUP_REMOVED].picks = &nothing;
     backup__scan_both(c->job, trees, &path, compare, c);
-    buf_free(&path);
 }
 
 /* ---- using the history ---- */

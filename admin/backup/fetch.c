@@ -12,7 +12,7 @@ void backup__fetch_add(struct backup__fetch *f, struct slice ranges)
 static void start_request(struct backup__fetch *f)
 {
     struct kv_op op = {.code = KV_SNAPSHOT_READ, .off = f->session, .off2 = f->job->archive.index};
-    struct buf ranges = {0};
+    SCOPED_BUF ranges = {0};
     for (unsigned n = 0; n < KV_SNAPSHOT_RANGES_MAX && op.len < REQUEST_BYTES && f->requested < f->queue.n; n++) {
         struct kv_file_range *next = (struct kv_file_range *)(f->queue.p + f->requested);
         uint64_t len = min_u64(next->len, REQUEST_BYTES - op.len);
@@ -24,7 +24,6 @@ static void start_request(struct backup__fetch *f)
     }
     op.data = buf_slice(&ranges);
     backup__start(f->job, &f->window[f->started++ % FETCH_WINDOW], &op);
-    buf_free(&ranges);
 }
 
 int backup__fetch_next(struct backup__fetch *f, uint64_t max, struct slice *out)

@@ -92,32 +92,53 @@ int backup__finish(struct backup_job *job, struct backup__request *request)
     return request->reply.status;
 }
 
-static int ask(void *job, const struct kv_op *op, uint64_t *off, struct buf *data)
+int backup__ask(struct backup_job *job, const struct kv_op *op, struct kv_reply *reply, struct buf *data)
 {
-    struct backup__request request = {0};
-    backup__start(job, &request, op);
-    int err = backup__finish(job, &request);
-    *off = request.reply.off;
-    put_bytes(data, buf_slice(&request.data));
+    struct backup__request request = {.reply.status = job->err};
+    if (!job->err) backup__start(job, &request, op);
+    const int status = backup__finish(job, &request);
+    buf_clear(data);
+    if (request.reply.data.n) put_bytes(data, request.reply.data);
     buf_free(&request.data);
+    request.reply.data = buf_slice(data);
+    if (reply) *reply = request.reply;
+    return status;
+}
+
+int backup__call(struct backup_job *job, const struct kv_op *op, struct kv_reply *reply)
+{
+    SCOPED_BUF unused = {0};
+    return backup__ask(job, op, reply, &unused);
+}
+
+int backup__get_xattr(struct backup_job *job, uint64_t ino, const char *name, struct buf *value)
+{
+    return backup__ask(job, &(struct kv_op){.code = KV_GETXATTR, .ino = ino, .name = slice_str(name)}, NULL, value);
+}
+
+int backup__statfs(struct backup_job *job, uint64_t dir, struct kv_statfs *out)
+{
+    SCOPED_BUF data = {0};
+    const int err = backup__ask(job, &(struct kv_op){.code = KV_VOLUME_STATFS, .ino = dir}, NULL, &data);
+    return err ? err : kv_statfs_decode(buf_slice(&data), out);
+}
+
+int backup__append_page(void *job, const struct kv_op *op, uint64_t *off, struct buf *pages)
+{
+    SCOPED_BUF page = {0};
+    struct kv_reply reply;
+    const int err = backup__ask(job, op, &reply, &page);
+    if (off) *off = reply.off;
+    if (!err) put_bytes(pages, reply.data);
     return err;
 }
 
 /* The scan explains a path that the identity may not read. */
 int backup__list_kept_pages(struct backup_job *job, struct slice path, struct buf *out)
 {
-    int err = kv_kept_list(ask, job, path, out);
+    int err = kv_kept_list(backup__append_page, job, path, out);
     if (err && err != -EACCES) backup_fail(job, err, "cannot list the files that have kept pages: %s", err_text(err));
     return job->err;
-}
-
-int backup__call(struct backup_job *job, const struct kv_op *op, struct kv_reply *reply)
-{
-    struct backup__request request = {.reply.status = job->err};
-    if (!job->err) backup__start(job, &request, op);
-    int status = backup__finish(job, &request);
-    *reply = request.reply;
-    return status;
 }
 
 static void stop_loop(struct timer *timer) { io_loop_stop(timer->arg); }
@@ -149,22 +170,35 @@ struct buf backup__joined(struct slice dir, struct slice below)
     return path;
 }
 
+void backup__put_absolute(struct buf *out, struct slice dir, struct slice below)
+{
+    SCOPED_BUF path = backup__joined(dir, below);
+    put_u8(out, '/');
+    put_bytes(out, buf_slice(&path));
+}
+
 struct backup__path_key backup__key_of(struct slice path)
 {
     if (!path.n) path = slice_str("");
     return (struct backup__path_key){{hash64(0, path.p, path.n), hash64(1, path.p, path.n)}};
 }
 
-void backup__paths_add(struct omap *set, struct slice path)
+void backup__paths_put(struct omap *map, struct slice path, struct slice value)
 {
     const struct backup__path_key key = backup__key_of(path);
-    omap_put(set, slice_of(&key, sizeof key), slice_str(""));
+    omap_put(map, slice_of(&key, sizeof key), value);
 }
 
-bool backup__paths_have(const struct omap *set, struct slice path)
+bool backup__paths_get(const struct omap *map, struct slice path, struct slice *value)
 {
     const struct backup__path_key key = backup__key_of(path);
-    return omap_get(set, slice_of(&key, sizeof key), &(struct slice){0});
+    return omap_get(map, slice_of(&key, sizeof key), value);
+}
+
+void backup__paths_remove(struct omap *map, struct slice path)
+{
+    const struct backup__path_key key = backup__key_of(path);
+    omap_del(map, slice_of(&key, sizeof key));
 }
 
 static int call_for_walk(void *job, const struct kv_op *op, struct kv_reply *reply)

@@ -3,12 +3,13 @@
 #define QFS_BACKUP_JOB_H
 
 #include "admin/backup/backup.h"
+#include "base/scoped.h"
 #include "kv/path.h"
 
 /* Formats a path in a message. The limit leaves room for the cause. */
 #define PATH_FORMAT "'%.400s'"
 
-/* A request whose reply is kept. It starts zeroed and can be reused. */
+/* A request that runs beside others, and whose reply is kept. It starts zeroed and can be reused. */
 struct backup__request {
     struct kv_call call;
     struct kv_reply reply;
@@ -34,8 +35,15 @@ void backup__send(struct backup_job *job, struct kv_call *call);
 void backup__start(struct backup_job *job, struct backup__request *request, const struct kv_op *op);
 /* Returns the status of the reply. If the job fails first, the request is cancelled. */
 int backup__finish(struct backup_job *job, struct backup__request *request);
-/* Runs an operation whose reply has no data. */
+/* These run one operation and return its status, or job->err if the job has failed before. `reply` may be NULL. The
+ * reply's data replaces the contents of `data`. */
+int backup__ask(struct backup_job *job, const struct kv_op *op, struct kv_reply *reply, struct buf *data);
 int backup__call(struct backup_job *job, const struct kv_op *op, struct kv_reply *reply);
+int backup__get_xattr(struct backup_job *job, uint64_t ino, const char *name, struct buf *value);
+/* This one appends the data, for listings such as kv_kept_list(). `off` may be NULL. */
+int backup__append_page(void *job, const struct kv_op *op, uint64_t *off, struct buf *pages);
+/* Reads the space and the limits that apply in a directory. */
+int backup__statfs(struct backup_job *job, uint64_t dir, struct kv_statfs *out);
 /* Appends the kv_kept_list() of a normalized path. Returns job->err. */
 int backup__list_kept_pages(struct backup_job *job, struct slice path, struct buf *out);
 /* Runs the loop until a callback stops it, for at most `ns`. */
@@ -45,14 +53,25 @@ void backup__run_for(struct backup_job *job, uint64_t ns);
 const char *backup__text(struct buf *text);
 /* Returns the path of `below` in `dir`. Either may be empty. The caller frees the result. */
 struct buf backup__joined(struct slice dir, struct slice below);
+/* Appends that path with a leading slash. */
+void backup__put_absolute(struct buf *out, struct slice dir, struct slice below);
 /* The key of a path in a map, whose keys are too short for the path itself. */
 struct backup__path_key {
     uint64_t hashes[2];
 };
 struct backup__path_key backup__key_of(struct slice path);
-/* A map that serves as a set of paths. */
-void backup__paths_add(struct omap *set, struct slice path);
-bool backup__paths_have(const struct omap *set, struct slice path);
+/* These work on a map with such keys. */
+void backup__paths_put(struct omap *map, struct slice path, struct slice value);
+bool backup__paths_get(const struct omap *map, struct slice path, struct slice *value);
+void backup__paths_remove(struct omap *map, struct slice path);
+static inline void backup__paths_add(struct omap *set, struct slice path)
+{
+    backup__paths_put(set, path, slice_str(""));
+}
+static inline bool backup__paths_have(const struct omap *set, struct slice path)
+{
+    return backup__paths_get(set, path, &(struct slice){0});
+}
 /* See kv_path_walk(). */
 int backup__walk(struct backup_job *job, struct slice path, enum kv_path_mode mode, struct fs_attr *at);
 /* Normalizes the directory that the user named. Returns job->err. */

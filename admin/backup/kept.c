@@ -23,10 +23,9 @@ void backup__kept_decline(struct backup__kept *file, struct backup_job *job)
 
 static int add_name(struct backup_job *job, struct fs_attr at, struct slice dir, struct slice name, uint64_t ino)
 {
-    struct kv_reply reply;
     int err = backup__walk(job, dir, KV_PATH_FIND, &at);
     struct kv_op op = {.code = KV_LINK, .ino = ino, .ino2 = at.ino, .name = name};
-    return err ? err : backup__call(job, &op, &reply);
+    return err ? err : backup__call(job, &op, NULL);
 }
 
 void backup__kept_hold(struct backup__kept *file, struct backup_job *job, struct fs_attr top)

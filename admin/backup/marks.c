@@ -3,18 +3,15 @@
 
 struct backup__mark backup__read_mark(struct backup_job *job, uint64_t tag, const struct fs_attr *dir)
 {
-    struct backup__request request = {0};
+    SCOPED_BUF value = {0};
     struct backup__mark mark = {0};
     uint64_t id;
     if (!S_ISDIR(dir->mode) || !dir->has_xattr) return mark;
-    backup__start(job, &request,
-                  &(struct kv_op){.code = KV_GETXATTR, .ino = dir->ino | tag, .name = slice_str(UNFINISHED_XATTR)});
-    int err = backup__finish(job, &request);
-    size_t digits = backup__decimal(request.reply.data, &id);
-    if (err >= 0 && id <= UINT32_MAX) mark = (struct backup__mark){(uint32_t)id, digits < request.reply.data.n};
+    const int err = backup__get_xattr(job, dir->ino | tag, UNFINISHED_XATTR, &value);
+    const size_t digits = backup__decimal(buf_slice(&value), &id);
+    if (err >= 0 && id <= UINT32_MAX) mark = (struct backup__mark){(uint32_t)id, digits < value.n};
     if (err < 0 && err != -ENODATA && err != -ENOENT && err != -ESTALE)
         backup_fail(job, err, "cannot read the attributes of a directory: %s", err_text(err));
-    buf_free(&request.data);
     return mark;
 }
 
@@ -30,7 +27,7 @@ int backup_show_unfinished(struct backup_job *job, uint64_t id, bool is_unfinish
         .code = is_unfinished ? KV_SETXATTR : KV_REMOVEXATTR, .ino = id, .name = slice_str(UNFINISHED_XATTR)};
     if (is_unfinished) op.data = slice_str(no_snapshot);
     if (job->err) return job->err;
-    const int err = backup__call(job, &op, &(struct kv_reply){0});
+    const int err = backup__call(job, &op, NULL);
     /* A root that is immutable, or has no room for another attribute, goes without it. */
     if (!err || err == -ENODATA || err == -EPERM || err == -ENOSPC) return 0;
     return backup_fail(job, err, "cannot mark a volume as %sfinished: %s", is_unfinished ? "un" : "", err_text(err));

@@ -27,23 +27,21 @@ static void add_excluded(struct search *s, uint64_t id)
 
 static void fetch_volumes(struct search *s)
 {
-    struct backup__request request = {0};
+    SCOPED_BUF page = {0};
     struct kv_op op = {.code = KV_VOLUME_LIST,
                        .ino = s->only ? s->only - 1 : 0,
                        .flags = KV_VOLUME_OPTIONS | (s->only ? KV_VOLUME_ONLY_ONE : 0)};
     do {
-        backup__start(s->job, &request, &op);
-        int err = backup__finish(s->job, &request);
+        const int err = backup__ask(s->job, &op, NULL, &page);
         if (err) backup_fail(s->job, err, "cannot list the volumes: %s", err_text(err));
-        struct reader in = reader_of(request.reply.data);
+        struct reader in = reader_of(buf_slice(&page));
         for (struct kv_volume entry; !err && kv_volume_next(&in, &entry); op.ino = entry.volume.id) {
             const uint64_t offset = s->volumes.n;
             omap_put(s->places, slice_of(&entry.volume.id, sizeof(uint64_t)), slice_of(&offset, sizeof offset));
             kv_volume_encode(&entry, &s->volumes);
             if (entry.volume.no_snapshots) add_excluded(s, entry.volume.id);
         }
-    } while (!s->job->err && !s->only && request.reply.data.n);
-    buf_free(&request.data);
+    } while (!s->job->err && !s->only && page.n);
 }
 
 static void report_volume(const struct search *s, const struct fs_snapshot *snapshot, uint64_t id)

@@ -88,11 +88,7 @@ static struct backup__demand read_inputs(const struct preflight *p, bool compres
 
 static int ask_free_space(struct preflight *p, uint64_t dir)
 {
-    struct backup__request request = {0};
-    backup__start(p->job, &request, &(struct kv_op){.code = KV_VOLUME_STATFS, .ino = dir});
-    int err = backup__finish(p->job, &request);
-    if (!err) err = kv_statfs_decode(request.reply.data, &p->df);
-    buf_free(&request.data);
+    const int err = backup__statfs(p->job, dir, &p->df);
     return err ? backup_fail(p->job, err, "cannot read the cluster's free space: %s", err_text(err)) : 0;
 }
 
@@ -101,13 +97,12 @@ static int ask_free_space(struct preflight *p, uint64_t dir)
 static uint64_t list_expirable(struct backup_job *job, bool keeps_day, struct buf *ids)
 {
     const int64_t yesterday = clock_wall(io_clock(job->loop)) - (int64_t)DAY_NS;
-    struct backup__request request = {0};
+    SCOPED_BUF page = {0};
     struct kv_snapshot_summary summary = {0};
     struct fs_snapshot s = {0}, kept = {0};
     for (unsigned count = KV_SNAPSHOT_PAGE; count == KV_SNAPSHOT_PAGE;) {
-        backup__start(job, &request, &(struct kv_op){.code = KV_SNAPSHOT_LIST, .off = s.id});
-        if (backup__finish(job, &request)) break;
-        struct reader in = reader_of(request.reply.data);
+        if (backup__ask(job, &(struct kv_op){.code = KV_SNAPSHOT_LIST, .off = s.id}, NULL, &page)) break;
+        struct reader in = reader_of(buf_slice(&page));
         if (!kv_snapshot_summary_decode(&in, &summary)) break;
         for (count = 0; kv_snapshot_next(&in, &s); count++) {
             if (s.kind == KV_SNAPSHOT_MANUAL) continue;
@@ -117,37 +112,33 @@ static uint64_t list_expirable(struct backup_job *job, bool keeps_day, struct bu
             if (is_kept) kept = s;
         }
     }
-    buf_free(&request.data);
     return summary.totals.retained;
 }
 
 /* Runs a dry run of kv/proto/scan.h. *freed stays as it is after an error. */
 static int ask_freed(struct backup_job *job, struct kv_op op, uint64_t *freed)
 {
-    struct backup__request request = {0};
+    SCOPED_BUF page = {0};
     struct fs_du_item item;
-    int err = job->err;
-    for (; !err && !request.reply.off; op.off++) {
-        backup__start(job, &request, &op);
-        err = backup__finish(job, &request);
-        for (struct reader in = reader_of(request.reply.data); !err && kv_scan_item_next(&in, &item);)
+    int err = 0;
+    for (struct kv_reply reply = {0}; !err && !reply.off; op.off++) {
+        err = backup__ask(job, &op, &reply, &page);
+        for (struct reader in = reader_of(reply.data); !err && kv_scan_item_next(&in, &item);)
             if (item.kind == FS_DU_SNAPSHOTS) *freed = item.amount.bytes;
     }
-    buf_free(&request.data);
     return err;
 }
 
 /* Returns what the leader can free by deleting snapshots, or all that they retain if it cannot compute that now. */
 static uint64_t ask_retained(struct backup_job *job)
 {
-    struct buf ids = {0};
+    SCOPED_BUF ids = {0};
     struct kv_reply policy;
     if (backup__call(job, &(struct kv_op){.code = KV_WHEN_FULL_GET}, &policy) || policy.off == KV_WHEN_FULL_KEEP)
         return 0;
     uint64_t retained = list_expirable(job, policy.off == KV_WHEN_FULL_KEEP_DAY, &ids);
     if (!ids.n) return 0;
     ask_freed(job, (struct kv_op){.code = KV_SNAPSHOT_DRY_RUN, .data = buf_slice(&ids)}, &retained);
-    buf_free(&ids);
     return retained;
 }
 
@@ -210,7 +201,7 @@ void backup__await_freed(struct backup_job *job, uint64_t dir)
 static void check_disks(const struct preflight *p, bool compresses)
 {
     char size[SIZE_TEXT_MAX], available[SIZE_TEXT_MAX];
-    struct buf text = {0};
+    SCOPED_BUF text = {0};
     uint64_t bytes = compresses ? p->packed : p->plain;
     if (p->job->err || bytes <= p->df.avail) return;
     buf_printf(&text, "they need %s%s, and the cluster has %s of free space; ", size_text(bytes, size),
@@ -233,7 +224,6 @@ static void check_disks(const struct preflight *p, bool compresses)
                      backup__text(&text));
     else
         backup_fail(p->job, -ENOSPC, "nothing was restored, because the files do not fit: %s", backup__text(&text));
-    buf_free(&text);
 }
 
 bool backup__preflight(struct backup_job *job, const struct backup_input *inputs, size_t count, uint64_t dir,

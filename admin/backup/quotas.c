@@ -8,15 +8,7 @@
 #include "kv/proto/unscheduled.h"
 #include "kv/proto/volume_snapshots.h"
 
-static int ask(void *job, const struct kv_op *op, struct buf *data)
-{
-    struct backup__request request = {0};
-    backup__start(job, &request, op);
-    int err = backup__finish(job, &request);
-    if (!err) put_bytes(data, request.reply.data);
-    buf_free(&request.data);
-    return err;
-}
+static int ask(void *job, const struct kv_op *op, struct buf *data) { return backup__append_page(job, op, NULL, data); }
 
 void backup__quotas_list(struct backup_job *job, struct buf *entries)
 {
@@ -26,12 +18,11 @@ void backup__quotas_list(struct backup_job *job, struct buf *entries)
 
 bool backup__quotas_apply(struct backup_job *job, uint64_t dir)
 {
-    struct buf entries = {0};
+    SCOPED_BUF entries = {0};
     struct kv_quota volume;
     ask(job, &(struct kv_op){.code = KV_QUOTA_GET, .ino = dir, .flags = KV_QUOTA_SETTINGS}, &entries);
     struct reader in = reader_of(buf_slice(&entries));
     bool exempt = kv_quota_next(&in, &volume) && volume.account.limit.given & FS_LIMIT_EXEMPT;
-    buf_free(&entries);
     return !exempt;
 }
 
@@ -39,13 +30,11 @@ bool backup__quotas_apply(struct backup_job *job, uint64_t dir)
 bool backup__quotas_unscheduled(struct backup_job *job, uint64_t volume, uint64_t tag)
 {
     const struct kv_op op = kv_op_unscheduled(volume, tag);
-    struct buf ids = {0};
+    SCOPED_BUF ids = {0};
     int err = backup__predates(job, LEVEL_0_12) ? 0 : ask(job, &op, &ids);
     if (err && err != -EACCES && err != -ESTALE)
         backup_fail(job, err, "cannot read the options of a volume: %s", err_text(err));
-    bool found = kv_unscheduled_has(buf_slice(&ids), volume);
-    buf_free(&ids);
-    return found;
+    return kv_unscheduled_has(buf_slice(&ids), volume);
 }
 
 /* ---- attributes ---- */
@@ -54,13 +43,11 @@ static bool is_setting(struct slice name) { return backup__xattr_has_prefix(name
 
 static void add_setting(struct backup__member *member, uint64_t id, const struct fs_limits *limit)
 {
-    struct buf name = {0}, value = {0};
+    SCOPED_BUF name = {0}, value = {0};
     buf_printf(&name, QUOTA_XATTR_PREFIX "%" PRIu64, id);
     buf_printf(&value, "%u %" PRIu64 " %" PRIu64 " %" PRIu64, limit->given, limit->bytes, limit->files,
                limit->retained);
     backup__member_add_xattr(member, buf_slice(&name), buf_slice(&value));
-    buf_free(&name);
-    buf_free(&value);
 }
 
 static bool is_exclusion(struct slice name) { return slice_eq(name, slice_str(KV_SNAPSHOT_EXCLUDED_XATTR)); }
@@ -71,10 +58,9 @@ static void describe_schedule(struct backup_job *job, struct backup__member *mem
     if (is_unscheduled) backup__member_add_xattr(member, slice_str(UNSCHEDULED_XATTR), slice_str("1"));
     if (!backup__member_is_unscheduled(member)) return;
     backup__member_remove_xattrs(member, is_exclusion);
-    struct kv_reply reply;
     const struct kv_op find = {.code = KV_GETATTR,
                                .ino = member->attr.ino | (job->since ? fs_snapshot_tag(job->since->id) : 0)};
-    const bool is_new = job->since && backup__call(job, &find, &reply) == -ENOENT;
+    const bool is_new = job->since && backup__call(job, &find, NULL) == -ENOENT;
     backup__member_add_xattr(member, slice_str(OMITTED_XATTR), slice_str(is_new ? OMITTED_NEW : "1"));
 }
 
@@ -83,7 +69,7 @@ static bool describe_volume(struct backup_job *job, struct backup__member *membe
 {
     const uint64_t tag = job->snapshot ? fs_snapshot_tag(job->snapshot->id) : 0;
     struct fs_volume_settings settings;
-    struct buf value = {0};
+    SCOPED_BUF value = {0};
     if (!backup__settings_of(job, member->attr.ino | tag, &settings)) return false;
     if (settings.account.given) add_setting(member, 0, &settings.account);
     describe_schedule(job, member, settings.unscheduled);
@@ -92,7 +78,6 @@ static bool describe_volume(struct backup_job *job, struct backup__member *membe
     for (unsigned kind = KV_SNAPSHOT_MANUAL + 1; kind < KV_SNAPSHOT_KINDS; kind++)
         buf_printf(&value, " %" PRIu32, schedule.keep[kind]);
     if (kv_schedule_total(&schedule)) backup__member_add_xattr(member, slice_str(SCHEDULE_XATTR), buf_slice(&value));
-    buf_free(&value);
     return true;
 }
 
@@ -100,7 +85,7 @@ void backup__quotas_describe(struct backup_job *job, struct backup__member *memb
 {
     const struct kv_op get = {.code = KV_QUOTA_GET, .ino = member->attr.ino, .flags = KV_QUOTA_SETTINGS};
     bool is_root = member->attr.ino == FS_ROOT_INO, is_volume = backup__member_is_volume(member);
-    struct buf entries = {0};
+    SCOPED_BUF entries = {0};
     struct kv_quota entry;
     if (member->path.n == 0 || is_volume) backup__member_remove_xattrs(member, is_setting);
     if ((!is_root && !is_volume) || backup__predates(job, LEVEL_0_7)) return;
@@ -111,7 +96,6 @@ void backup__quotas_describe(struct backup_job *job, struct backup__member *memb
         if (!is_root || entry.account.id >= FS_DEFAULT_ACCOUNT)
             add_setting(member, is_root ? entry.account.id : 0, &entry.account.limit);
     if (!is_root) describe_schedule(job, member, backup__quotas_unscheduled(job, member->attr.ino, 0));
-    buf_free(&entries);
 }
 
 static uint64_t take_number(struct reader *in, uint64_t max)
@@ -174,9 +158,8 @@ struct kv_schedule backup__quotas_schedule(const struct backup__member *member)
 static int restore_account(struct backup_job *job, const struct fs_account *wanted, bool to_root)
 {
     uint8_t id[sizeof wanted->id];
-    struct buf found = {0};
+    SCOPED_BUF found = {0};
     struct kv_quota present;
-    struct kv_reply reply;
     store_u64(id, wanted->id);
     const struct kv_op get = {.code = KV_QUOTA_GET, .flags = KV_QUOTA_SETTINGS, .data = slice_of(id, sizeof id)};
     const struct kv_op set = kv_op_quota_set(wanted->id, 0, wanted->limit);
@@ -187,8 +170,7 @@ static int restore_account(struct backup_job *job, const struct fs_account *want
     else if (!to_root)
         err = -EXDEV;
     else if (!err)
-        err = backup__call(job, &set, &reply);
-    buf_free(&found);
+        err = backup__call(job, &set, NULL);
     return err;
 }
 

@@ -23,7 +23,7 @@ struct pass {
     enum backup__purpose purpose;
     const char *path;
     const uint32_t *owner; /* of the only directories to enter, or NULL */
-    struct buf found; /* struct subdirectory; each precedes those below it */
+    struct buf found;      /* struct subdirectory; each precedes those below it */
 };
 
 static int judge(struct backup_job *job, int err, const char *path)
@@ -64,27 +64,24 @@ static void remove_entry(struct pass *p, uint64_t dir, struct slice name, const 
 static void remove_leaves(struct pass *p, uint64_t dir)
 {
     struct backup_job *job = p->pipeline.job;
-    struct backup__request request = {0};
-    struct buf after = {0};
+    SCOPED_BUF page = {0}, after = {0};
     struct fs_attr attr;
     struct slice name;
-    while (!job->err && !request.reply.off) {
+    for (struct kv_reply reply = {0}; !job->err && !reply.off;) {
         const struct kv_op op = {.code = KV_READDIR, .ino = dir, .name = buf_slice(&after), .len = PAGE_BYTES};
         backup__pipeline_gather(&p->pipeline);
-        backup__start(job, &request, &op);
-        const int err = backup__finish(job, &request);
+        const int err = backup__ask(job, &op, &reply, &page);
         if (judge(job, unless_gone(err), p->path) || err) break;
-        for (struct reader in = reader_of(request.reply.data); !job->err && kv_dirent_next(&in, &name, &attr);) {
+        for (struct reader in = reader_of(reply.data); !job->err && kv_dirent_next(&in, &name, &attr);) {
             buf_clear(&after);
             put_bytes(&after, name);
             remove_entry(p, dir, name, &attr);
         }
     }
-    buf_free(&request.data);
-    buf_free(&after);
 }
 
-static void run_pass(struct backup_job *job, uint64_t top, const char *path, enum backup__purpose purpose, const uint32_t *owner)
+static void run_pass(struct backup_job *job, uint64_t top, const char *path, enum backup__purpose purpose,
+                     const uint32_t *owner)
 {
     struct pass p = {.purpose = purpose, .path = path, .owner = owner};
     struct subdirectory dir;
@@ -119,7 +116,7 @@ int backup__remove_as_owner(struct backup_job *job, uint64_t parent, struct slic
                             const char *path)
 {
     run_pass(job, dir->ino, path, PIPELINE_TRIES_DELETING, &dir->uid);
-    backup__call(job, &(struct kv_op){.code = KV_RMDIR, .ino = parent, .name = name}, &(struct kv_reply){0});
+    backup__call(job, &(struct kv_op){.code = KV_RMDIR, .ino = parent, .name = name}, NULL);
     return job->err;
 }
 
@@ -127,18 +124,15 @@ int backup__remove_as_owner(struct backup_job *job, uint64_t parent, struct slic
 
 static int delete_snapshots(struct backup_job *job, uint64_t volume, const char *path)
 {
-    struct backup__request request = {0};
+    SCOPED_BUF list = {0};
     struct kv_volume_history history;
     struct fs_snapshot snapshot;
-    if (job->err) return job->err;
-    backup__start(job, &request, &(struct kv_op){.code = KV_VSNAP_LIST, .ino = volume});
-    judge(job, backup__finish(job, &request), path);
-    struct reader in = reader_of(request.reply.data);
+    judge(job, backup__ask(job, &(struct kv_op){.code = KV_VSNAP_LIST, .ino = volume}, NULL, &list), path);
+    struct reader in = reader_of(buf_slice(&list));
     for (kv_volume_history_next(&in, &history); !job->err && kv_snapshot_next(&in, &snapshot);) {
         const struct kv_op op = {.code = KV_VSNAP_DELETE, .ino = volume, .name = snapshot.name};
-        judge(job, unless_gone(backup__call(job, &op, &(struct kv_reply){0})), path);
+        judge(job, unless_gone(backup__call(job, &op, NULL)), path);
     }
-    buf_free(&request.data);
     return job->err;
 }
 
@@ -151,7 +145,7 @@ int backup__remove(struct backup_job *job, uint64_t parent, struct slice name, u
         backup_show_unfinished(job, dir, true);
     if (backup__empty(job, dir, path) || (op.code == KV_VOLUME_DELETE && delete_snapshots(job, dir, path)))
         return job->err;
-    return judge(job, backup__call(job, &op, &(struct kv_reply){0}), path);
+    return judge(job, backup__call(job, &op, NULL), path);
 }
 
 int backup_delete_volume(struct backup_job *job, uint64_t volume, const char *path)

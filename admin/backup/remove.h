@@ -9,7 +9,8 @@
 int backup__empty(struct backup_job *job, uint64_t dir, const char *path);
 /* Also deletes the directory itself, which is `name` in `parent`, and may be a volume. */
 int backup__remove(struct backup_job *job, uint64_t parent, struct slice name, uint64_t dir, const char *path);
-/* Deletes no more of that directory than its owner could. It enters no directory of another user, and respects flags. */
+/* Deletes no more of that directory than its owner could. It enters no directory of another user, and respects flags.
+ */
 int backup__remove_as_owner(struct backup_job *job, uint64_t parent, struct slice name, const struct fs_attr *dir,
                             const char *path);
 

@@ -259,7 +259,7 @@ static void place_kept(struct restore *r)
 
 static void apply_removals(struct restore *r)
 {
-    struct buf list = {0}, path = {0};
+    SCOPED_BUF list = {0}, path = {0};
     struct slice bytes;
     uint64_t off;
     while (backup__reader_data(r->reader, &bytes, &off)) put_bytes(&list, bytes);
@@ -269,8 +269,6 @@ static void apply_removals(struct restore *r)
         remove_listed(r, entry, &path);
     enter(r, slice_str(""));
     backup__pipeline_drain(&r->pipeline);
-    buf_free(&list);
-    buf_free(&path);
 }
 
 static void open_target(struct restore *r)
@@ -285,15 +283,13 @@ static void open_target(struct restore *r)
  * 0.5.0 or earlier a volume whose path another one has taken. */
 static void delete_volume(struct restore *r, struct slice path)
 {
-    struct kv_reply reply;
     struct fs_attr dir = path.n ? r->target : (struct fs_attr){.ino = FS_ROOT_INO, .mode = S_IFDIR};
     struct slice parent = path.n ? path : buf_slice(r->volumes.target), name = kv_path_last(&parent);
     while (path.n == 0 && r->stack.n) close_directory(r);
     backup__volumes_forget(&r->volumes, path);
     backup__pipeline_drain(&r->pipeline);
     int err = backup__walk(r->job, parent, KV_PATH_FIND, &dir);
-    if (!err)
-        err = backup__call(r->job, &(struct kv_op){.code = KV_VOLUME_DELETE, .ino = dir.ino, .name = name}, &reply);
+    if (!err) err = backup__call(r->job, &(struct kv_op){.code = KV_VOLUME_DELETE, .ino = dir.ino, .name = name}, NULL);
     if (err) backup__restore_failed(r->job, err, backup__text(&r->reader->member.path));
     if (path.n) return;
     find_target(r, r->volumes.target, KV_PATH_CREATE);
@@ -333,14 +329,13 @@ static void restore_member(struct restore *r, struct backup__member *member)
 /* This waits for the first member, so that a pipe which delivers no archive changes nothing. */
 static void empty_target(struct restore *r)
 {
-    struct buf path = backup__volumes_path(&r->volumes, slice_str(""));
+    SCOPED_BUF path = backup__volumes_path(&r->volumes, slice_str(""));
     r->must_empty = false;
     backup__volumes_begin(&r->volumes);
     check(r->job->err || r->volumes.around);
     if (r->volumes.around != r->target.ino) backup_fail(r->job, -ESTALE, "the volume has just been replaced");
     if (!r->job->err) backup__empty(r->job, r->target.ino, backup__text(&path));
     if (r->job->restore.frees_space) backup__await_freed(r->job, r->target.ino);
-    buf_free(&path);
 }
 
 /* A stream has had no preflight, so its setting for compression is restored here. */
@@ -367,7 +362,7 @@ static void extract(struct restore *r, bool is_stream, bool was_empty)
 
 int backup_restore(struct backup_job *job, const struct backup_input *inputs, size_t count, const char *dir)
 {
-    struct buf target = {0};
+    SCOPED_BUF target = {0};
     struct backup__reader reader;
     struct restore r = {.job = job, .reader = &reader, .volumes = {.job = job, .target = &target, .found = omap_new()}};
     r.directories = xcalloc(FILTER_WORDS, sizeof(uint64_t));
@@ -399,7 +394,6 @@ int backup_restore(struct backup_job *job, const struct backup_input *inputs, si
     omap_free(r.volumes.found);
     free(r.directories);
     free(r.leaves);
-    buf_free(&target);
     buf_free(&r.stack);
     buf_free(&r.path);
     buf_free(&r.data);

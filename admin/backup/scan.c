@@ -51,6 +51,15 @@ void backup__tree_follow(const struct backup_job *job, struct backup__tree *tree
     if (tree->handle & KV_SNAPSHOT_NAMED && !backup__predates(job, LEVEL_0_4)) tree->handle |= KV_SCAN_FOLLOW;
 }
 
+struct backup__tree backup__tree_followed(struct backup_job *job, const struct fs_snapshot *snapshot)
+{
+    struct backup__tree tree;
+    check(snapshot);
+    backup__tree_open(job, snapshot, &tree);
+    backup__tree_follow(job, &tree);
+    return tree;
+}
+
 /* ---- picks ---- */
 
 static struct backup__pick *pick_at(const struct buf *picks, size_t i) { return (struct backup__pick *)picks->p + i; }
@@ -105,13 +114,12 @@ static const struct backup__pick *next_pick(const struct backup__tree *tree, siz
 static void request_page(struct backup__scan *s, struct backup__request *request, const struct backup__pick *pick,
                          struct slice cursor)
 {
-    struct buf path = backup__joined(buf_slice(s->path), pick ? buf_slice(&pick->path) : slice_str(""));
+    SCOPED_BUF path = backup__joined(buf_slice(s->path), pick ? buf_slice(&pick->path) : slice_str(""));
     struct kv_op op = {
         .code = KV_SNAPSHOT_SCAN, .off = s->tree.handle, .len = PAGE_BYTES, .name = buf_slice(&path), .data = cursor};
     if (!pick) op.name = buf_slice(s->path); /* The reader of stopped nodes borrows it. */
     if (pick) op.len |= (pick->below ? 0 : KV_SCAN_ALONE) | (pick->path.n ? KV_SCAN_INNER : 0);
     backup__start(s->job, request, &op);
-    buf_free(&path);
 }
 
 /* The next page is requested before this one is used. Small picks together count as one page. */
@@ -216,13 +224,12 @@ void backup__scan_close(struct backup__scan *s)
 
 int backup__scan_top(struct backup_job *job, struct backup__tree tree, struct slice path, struct backup__member *out)
 {
-    struct backup__request request = {0};
+    SCOPED_BUF page = {0};
     *out = (struct backup__member){0};
-    backup__start(job, &request, &(struct kv_op){.code = KV_SNAPSHOT_SCAN, .off = tree.handle, .name = path});
-    int err = backup__finish(job, &request);
-    struct reader in = reader_of(request.reply.data);
+    const int err =
+        backup__ask(job, &(struct kv_op){.code = KV_SNAPSHOT_SCAN, .off = tree.handle, .name = path}, NULL, &page);
+    struct reader in = reader_of(buf_slice(&page));
     for (struct kv_scan_record record; !err && kv_scan_record_next(&in, &record);) take_record(out, NULL, &record);
-    buf_free(&request.data);
     return err || out->attr.mode ? err : QE_FRAME;
 }
 
@@ -251,11 +258,10 @@ static bool omits(const struct backup__scan *s, const struct backup__member *mem
 
 static bool next_beyond(struct backup__scan *s, bool skips_entries)
 {
-    struct buf dir = skips_entries ? backup__joined(buf_slice(&s->member.path), slice_str("")) : (struct buf){0};
+    SCOPED_BUF dir = skips_entries ? backup__joined(buf_slice(&s->member.path), slice_str("")) : (struct buf){0};
     bool found = backup__scan_next(s);
     while (found && skips_entries && kv_path_contains(buf_slice(&dir), buf_slice(&s->member.path)))
         found = backup__scan_next(s);
-    buf_free(&dir);
     return found;
 }
 

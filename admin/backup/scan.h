@@ -52,6 +52,8 @@ int backup__tree_open(struct backup_job *job, const struct fs_snapshot *snapshot
 /* Lets the scans of a named snapshot find a current path under the names that its directories had then. A diff or an
  * increment must not do this, because it treats a renamed directory as added. */
 void backup__tree_follow(const struct backup_job *job, struct backup__tree *tree);
+/* Does both for a named snapshot. */
+struct backup__tree backup__tree_followed(struct backup_job *job, const struct fs_snapshot *snapshot);
 /* Makes the job fail because a request about `path` has failed. */
 int backup__read_failed(struct backup_job *job, int err, struct buf *path);
 

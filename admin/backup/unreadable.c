@@ -115,7 +115,7 @@ static void search_tree(struct search *s, struct buf *path)
 int backup_find_unreadable(struct backup_job *job, const struct fs_snapshot *snapshot, const char *path,
                            struct backup_check *check)
 {
-    struct buf key = {0}, members = {0};
+    SCOPED_BUF key = {0}, members = {0};
     struct search s = {.job = job, .check = check, .members = &members, .damaged = omap_new()};
     job->action = "verify";
     int err = backup__path_argument(job, path, &key);
@@ -125,7 +125,5 @@ int backup_find_unreadable(struct backup_job *job, const struct fs_snapshot *sna
     else
         search_tree(&s, &key);
     omap_free(s.damaged);
-    buf_free(&members);
-    buf_free(&key);
     return job->err;
 }

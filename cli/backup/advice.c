@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/format.h"
+#include "base/scoped.h"
 #include "util/text.h"
 
 /* A command line that is being built. */
@@ -23,9 +24,8 @@ static void put_word(struct line *l, const char *word)
 /* Without a catalog, the command says itself whose snapshot it means. */
 static void put_name(struct line *l, const struct catalog *catalog, const struct fs_snapshot *snapshot)
 {
-    char *name = catalog_name(catalog ? catalog : &(struct catalog){0}, snapshot);
+    SCOPED_TEXT name = catalog_name(catalog ? catalog : &(struct catalog){0}, snapshot);
     put_word(l, name);
-    free(name);
 }
 
 static void put_client_options(struct line *l)
@@ -42,22 +42,17 @@ static void put_client_options(struct line *l)
 static char *live_path(const struct choice *choice)
 {
     if (!choice->in_snapshots) return str_printf("%s%s", choice->given[0] == '-' ? "./" : "", choice->given);
-    char *absolute = realpath(choice->given, NULL),
-         *part = str_printf("/.snapshots/%.*s", (int)choice->from->name.n, (const char *)choice->from->name.p);
+    SCOPED_TEXT absolute = realpath(choice->given, NULL),
+                part = str_printf("/.snapshots/%.*s", (int)choice->from->name.n, (const char *)choice->from->name.p);
     const char *given = absolute && !strstr(choice->given, part) ? absolute : choice->given, *at = strstr(given, part);
     const char *rest = at ? at + strlen(part) : "";
-    char *path =
-        at ? str_printf("%.*s%s", (int)(at - given), given, *rest ? rest : "/") : str_printf("%s", choice->target);
-    free(absolute);
-    free(part);
-    return path;
+    return at ? str_printf("%.*s%s", (int)(at - given), given, *rest ? rest : "/") : str_printf("%s", choice->target);
 }
 
 static void put_path(struct line *l, const struct choice *choice)
 {
-    char *path = l->for_others ? NULL : live_path(choice);
+    SCOPED_TEXT path = l->for_others ? NULL : live_path(choice);
     put_word(l, path ? path : choice->target);
-    free(path);
 }
 
 /* Appends a command up to its first path, which the caller can follow with others. */

@@ -6,6 +6,7 @@
 #include "admin/client/address.h"
 #include "admin/client/host/kept_pages.h"
 #include "base/format.h"
+#include "base/scoped.h"
 #include "kv/proto/standby.h"
 #include "kv/proto/unscheduled.h"
 #include "util/text.h"
@@ -36,14 +37,13 @@ int catalog_failed_in(int err, uint64_t volume, const char *action)
 static int load_page(struct catalog *catalog, struct cli_client *client, uint64_t timeout_ms, uint32_t *after,
                      struct buf *encoded)
 {
-    struct buf page = {0};
+    SCOPED_BUF page = {0};
     int count = cli_call(client, &(struct kv_op){.code = KV_SNAPSHOT_LIST, .off = *after}, timeout_ms, NULL, &page);
     struct reader in = reader_of(buf_slice(&page));
     if (count == 0 && kv_snapshot_summary_decode(&in, &catalog->summary)) {
         put_bytes(encoded, slice_of(in.p, reader_left(&in)));
         for (struct fs_snapshot snapshot; kv_snapshot_next(&in, &snapshot); count++) *after = snapshot.id;
     }
-    buf_free(&page);
     return count >= 0 && in.bad ? QE_FRAME : count;
 }
 
@@ -90,10 +90,9 @@ static void find_rivals(struct catalog *catalog, struct cli_client *client, uint
         const struct fs_snapshot *own = s->volume ? NULL : volume_snapshots_find(&catalog->of_volume, s->name);
         if (!own || kv_snapshots_are_twins(own, s)) continue;
         const struct kv_op op = kv_op_unscheduled(own->volume, fs_snapshot_tag(s->id));
-        struct buf omitted = {0};
+        SCOPED_BUF omitted = {0};
         cli_call(client, &op, timeout_ms, NULL, &omitted); /* After a failure, the name is refused. */
         if (!kv_unscheduled_has(buf_slice(&omitted), own->volume)) put_u32(&catalog->rivals, s->id);
-        buf_free(&omitted);
     }
 }
 
@@ -141,11 +140,10 @@ static void put_path(struct buf *out, struct slice volume_key, const struct fs_s
 static void describe(struct buf *out, struct slice volume_key, const struct fs_snapshot *s)
 {
     char date[IO_DATE_MAX];
-    struct buf path = {0};
+    SCOPED_BUF path = {0};
     put_path(&path, volume_key, s);
     buf_printf(out, "the %s's of %s is ", s->volume ? "volume" : "cluster", io_date(s->time / (int64_t)NS_PER_S, date));
     text_shell_inline(out, (const char *)path.p);
-    buf_free(&path);
 }
 
 char *catalog_name(const struct catalog *catalog, const struct fs_snapshot *s)
@@ -160,13 +158,11 @@ char *catalog_name(const struct catalog *catalog, const struct fs_snapshot *s)
 
 static int refuse_rivals(const struct catalog *catalog, const struct fs_snapshot *of_cluster)
 {
-    struct buf own = {0}, other = {0};
+    SCOPED_BUF own = {0}, other = {0};
     describe(&own, catalog->of_volume.history.key, look_up(catalog, of_cluster->name, true));
     describe(&other, catalog->of_volume.history.key, of_cluster);
     fail(EXIT_FAILED, "two snapshots are named '%s'; give the path of one in place of its name: %.*s, and %.*s",
          text_show(of_cluster->name).text, (int)own.n, (const char *)own.p, (int)other.n, (const char *)other.p);
-    buf_free(&own);
-    buf_free(&other);
     return EXIT_FAILED;
 }
 
@@ -229,11 +225,10 @@ int catalog_check_name(struct cli_client *client, uint64_t timeout_ms, uint64_t 
 static uint32_t latest_copy(struct cli_client *client, uint64_t timeout_ms)
 {
     struct kv_site_status status;
-    struct buf reply = {0};
+    SCOPED_BUF reply = {0};
     int err = cli_call(client, &(struct kv_op){.code = KV_STANDBY_STATUS}, timeout_ms, NULL, &reply);
     struct reader in = reader_of(buf_slice(&reply));
     kv_site_status_decode(&in, &status);
-    buf_free(&reply);
     return !err && !in.bad && status.state.role == KV_SITE_STANDBY ? status.state.base.id : 0;
 }
 
@@ -283,12 +278,11 @@ static int take(struct cli_client *client, uint64_t timeout_ms, const char *name
 int catalog_create_in(struct cli_client *client, uint64_t timeout_ms, uint64_t volume, const char *name,
                       struct kv_reply *reply)
 {
-    struct buf silent = {0};
+    SCOPED_BUF silent = {0};
     int err = volume ? volume_snapshots_take(client, timeout_ms, volume, slice_str(name), reply, &silent)
                      : take(client, timeout_ms, name, reply, &silent);
     if (!err) warn_of_silent_mounts(buf_slice(&silent));
     if (!err) kept_pages_warn(client, timeout_ms, "the snapshot");
-    buf_free(&silent);
     return err;
 }
 

@@ -3,6 +3,7 @@
 
 #include <sys/stat.h>
 
+#include "base/scoped.h"
 #include "cli/backup/omissions.h"
 #include "cli/backup/undelete_check.h"
 #include "cli/backup/undelete_text.h"
@@ -21,21 +22,6 @@ static int not_found(const struct resolver *r, const struct choice *choice)
                     "the cluster has no snapshots; `quorumfs snapshot schedule --hourly 24` takes them regularly");
     return fail(EXIT_ABSENT, "no snapshot has %s; check the path with `ls .snapshots/*` at the root of a mount",
                 choice->path);
-}
-
-struct shell_word {
-    char text[FS_NAME_MAX * sizeof "'\\''"];
-};
-
-static struct shell_word quoted_name(struct slice name)
-{
-    struct shell_word word;
-    struct buf quoted = {0};
-    snprintf(word.text, sizeof word.text, "%.*s", (int)name.n, (const char *)name.p);
-    text_shell_quote(&quoted, word.text);
-    snprintf(word.text, sizeof word.text, "%.*s", (int)quoted.n, (const char *)quoted.p);
-    buf_free(&quoted);
-    return word;
 }
 
 static struct backup_cluster_history history_of(const struct resolver *r, const struct choice *choice)
@@ -61,9 +47,11 @@ static int choose(const struct resolver *r, struct choice *choice, bool replaces
     }
     enum backup_choice made = undelete_choose(&h.history, choice->target, replaces, &choice->version);
     if (made == BACKUP_NO_VERSION || r->job->err) return not_found(r, choice);
-    if (made == BACKUP_ONLY_SAVED)
+    if (made == BACKUP_ONLY_SAVED) {
+        SCOPED_TEXT name = undelete_quote(choice->version.snapshot);
         return fail(EXIT_ABSENT, "only states saved by --replace have %s; name one, as in --from %s", choice->path,
-                    quoted_name(choice->version.snapshot).text);
+                    name);
+    }
     if (choice->needs_check && undelete_prefer_readable(&h.history, choice->path, replaces, &choice->version))
         choice->needs_check = false;
     if (r->job->err)

@@ -5,6 +5,7 @@
 
 #include "admin/client/volumes.h"
 #include "base/format.h"
+#include "base/scoped.h"
 #include "cli/lock_list.h"
 #include "kv/path.h"
 #include "kv/pid_lock.h"
@@ -45,7 +46,7 @@ static bool is_file_lock(const struct kv_lock *lock)
 /* The list has at most one name of each file. */
 int in_use_suspect(struct cli_client *client, struct backup_job *job, const char *path)
 {
-    struct buf entries = {0}, elsewhere = {0};
+    SCOPED_BUF entries = {0}, elsewhere = {0};
     struct kv_lock_entry entry;
     uint64_t previous = 0;
     int found = lock_list_fetch(client, job->timeout_ms, &entries);
@@ -56,14 +57,12 @@ int in_use_suspect(struct cli_client *client, struct backup_job *job, const char
         put_u64(&elsewhere, previous = kv_locked_file(entry.ino));
     }
     if (!found) found = backup_any_linked(job, buf_slice(&elsewhere));
-    buf_free(&entries);
-    buf_free(&elsewhere);
     return found;
 }
 
 int in_use_report(struct cli_client *client, uint64_t timeout_ms, struct buf *files, const char *prefix)
 {
-    struct buf entries = {0};
+    SCOPED_BUF entries = {0};
     struct kv_lock_entry entry, previous = {0};
     int holders = 0;
     if (files->n == 0) return 0;
@@ -76,14 +75,13 @@ int in_use_report(struct cli_client *client, uint64_t timeout_ms, struct buf *fi
         previous = entry;
     }
     if (holders > SHOWN_MAX) notice("%s`quorumfs locks` lists %d more", prefix, holders - SHOWN_MAX);
-    buf_free(&entries);
     return status < 0 ? status : holders;
 }
 
 void in_use_report_volumes(struct cli_client *client, uint64_t timeout_ms, const char *path)
 {
     const struct slice tree = slice_str(path + 1);
-    struct buf list = {0};
+    SCOPED_BUF list = {0};
     struct kv_volume_holder holder;
     int holders = 0, err = volumes_fetch_holders(client, timeout_ms, 0, &list);
     for (struct reader in = reader_of(buf_slice(&list)); !err && kv_volume_holder_next(&in, &holder);) {
@@ -92,7 +90,6 @@ void in_use_report_volumes(struct cli_client *client, uint64_t timeout_ms, const
             notice("warning: /%s is held by '%s'", text_show(holder.key).text, text_show(holder.mount).text);
     }
     if (holders > SHOWN_MAX) notice("warning: `quorumfs volume list` shows %d more", holders - SHOWN_MAX);
-    buf_free(&list);
 }
 
 /* ---- keys ---- */
@@ -115,7 +112,7 @@ static struct slice top_directory_of(const struct kv_entry_lock *lock)
 int in_use_report_keys(struct cli_client *client, uint64_t timeout_ms, const char *path, const char *prefix)
 {
     const struct slice tree = slice_str(path + 1);
-    struct buf locks = {0};
+    SCOPED_BUF locks = {0};
     struct kv_entry_lock lock;
     int holders = 0, neighbors = 0, err = lock_list_fetch_keys(client, timeout_ms, &locks);
     for (struct reader in = reader_of(buf_slice(&locks)); !err && kv_entry_lock_next(&in, &lock);) {
@@ -126,24 +123,22 @@ int in_use_report_keys(struct cli_client *client, uint64_t timeout_ms, const cha
         }
     }
     if (holders > SHOWN_MAX) notice("%s`quorumfs locks` lists %d more", prefix, holders - SHOWN_MAX);
-    buf_free(&locks);
     return err ? err : holders;
 }
 
 int in_use_suspend_locking(struct cli_client *client, uint64_t timeout_ms, const char *path, uint64_t *wait_ns)
 {
     const struct kv_op op = {.code = KV_ENTRY_SESSION_CHANGE, .mode = KV_SESSIONS_SUSPEND, .data = slice_str(path + 1)};
-    struct buf reply = {0};
+    SCOPED_BUF reply = {0};
     int err = cli_call(client, &op, timeout_ms, NULL, &reply);
     if (!err && reply.n != sizeof *wait_ns) err = QE_FRAME;
     if (!err) *wait_ns = max_u64(*wait_ns, load_u64(reply.p));
-    buf_free(&reply);
     return err;
 }
 
 int in_use_end_sessions(struct cli_client *client, uint64_t timeout_ms, const char *path, uint64_t *wait_ns)
 {
-    struct buf locks = {0}, request = {0};
+    SCOPED_BUF locks = {0}, request = {0};
     struct omap *ended = omap_new();
     struct kv_entry_lock lock;
     struct kv_op op;
@@ -161,7 +156,5 @@ int in_use_end_sessions(struct cli_client *client, uint64_t timeout_ms, const ch
                    (const char *)lock.path.p);
     }
     omap_free(ended);
-    buf_free(&request);
-    buf_free(&locks);
     return err;
 }

@@ -7,6 +7,7 @@
 
 #include "admin/client/identities/identity.h"
 #include "base/format.h"
+#include "base/scoped.h"
 #include "cli/cli.h"
 #include "kv/path.h"
 #include "util/text.h"
@@ -38,7 +39,7 @@ struct warning {
 static void warn(void *ctx, const struct backup_omission *o)
 {
     struct warning *w = ctx;
-    struct buf name = {0};
+    SCOPED_BUF name = {0};
     const struct slice id = slice_of(&o->volume, sizeof o->volume);
     if (!kv_path_contains(w->path, o->key) && !kv_path_contains(o->key, w->path)) return;
     if (omap_get(w->named, id, &(struct slice){0})) return;
@@ -49,7 +50,6 @@ static void warn(void *ctx, const struct backup_omission *o)
                text_show(o->snapshot->name).text, (const char *)name.p);
     else
         notice("warning: all snapshots omit the files of the volume %s", (const char *)name.p);
-    buf_free(&name);
 }
 
 int omissions_warn(struct backup_job *job, const struct fs_snapshot *snapshots, size_t count, const char *path)

@@ -3,6 +3,8 @@
 
 #include <sys/stat.h>
 
+#include "base/scoped.h"
+
 struct difference {
     enum backup_difference kind;
     struct buf path;
@@ -69,7 +71,7 @@ void renames_report(struct buf *list, backup_diff_fn *report, renames_fn *rename
 {
     struct difference *all = (void *)list->p;
     size_t count = list->n / sizeof *all;
-    struct buf moved = {0};
+    SCOPED_BUF moved = {0};
     pair_up(all, count);
     for (size_t i = 0; i < count; i++) {
         const struct difference *d = &all[i];
@@ -82,6 +84,5 @@ void renames_report(struct buf *list, backup_diff_fn *report, renames_fn *rename
             report(ctx, BACKUP_CHANGED, buf_slice(&d->path), &d->attr);
     }
     for (size_t i = 0; i < count; i++) buf_free(&all[i].path);
-    buf_free(&moved);
     buf_free(list);
 }

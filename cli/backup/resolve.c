@@ -7,6 +7,7 @@
 
 #include "admin/hold/hold.h"
 #include "base/format.h"
+#include "base/scoped.h"
 #include "kv/path.h"
 
 #define LINKS_MAX 40u /* as in Linux */
@@ -114,7 +115,7 @@ static int follow(struct walk *w, struct slice path, bool is_last)
     if (path.n && path.p[0] == '/') w->done[0] = '\0';
     while (path.n && !code) {
         struct slice name = kv_path_next(&path);
-        struct buf target = {0};
+        SCOPED_BUF target = {0};
         size_t used = strlen(w->done);
         if (name.n == 0 || slice_eq(name, slice_str("."))) continue;
         if (slice_eq(name, slice_str(".."))) {
@@ -132,7 +133,6 @@ static int follow(struct walk *w, struct slice path, bool is_last)
             w->done[used] = '\0';
             code = follow(w, buf_slice(&target), false);
         }
-        buf_free(&target);
     }
     return code;
 }
@@ -140,9 +140,8 @@ static int follow(struct walk *w, struct slice path, bool is_last)
 int resolve_local(const char *given, resolve_link_fn *reader, char out[PATH_MAX])
 {
     struct walk w = {.read_link = reader, .given = given, .local = true};
-    char *absolute = resolve_absolute(given);
+    SCOPED_TEXT absolute = resolve_absolute(given);
     int code = follow(&w, slice_str(absolute), true);
-    free(absolute);
     snprintf(out, PATH_MAX, "%s", w.done[0] ? w.done : "/");
     return code;
 }
@@ -150,17 +149,15 @@ int resolve_local(const char *given, resolve_link_fn *reader, char out[PATH_MAX]
 int resolve_path(const struct resolver *r, const char *given, char out[PATH_MAX])
 {
     struct walk w = {.r = r, .given = given, .local = true};
-    char *absolute = resolve_absolute(given);
+    SCOPED_TEXT absolute = resolve_absolute(given);
     int code = follow(&w, slice_str(absolute), true);
-    free(absolute);
     if (!code) code = scope_locate(r->scope, w.done[0] ? w.done : "/", out);
     if (code == SCOPE_ELSEWHERE && w.links && scope_locate(r->scope, given, out) != SCOPE_ELSEWHERE)
         return fail(EXIT_FAILED, "'%s' leads to %s, which is not in the cluster", given, w.done);
     if (code == SCOPE_ELSEWHERE) {
-        char *rooted = str_printf("%s/%s", r->scope->root, given);
+        SCOPED_TEXT rooted = str_printf("%s/%s", r->scope->root, given);
         w = (struct walk){.r = r, .given = given};
         code = follow(&w, slice_str(rooted), true);
-        free(rooted);
         if (!code && !kv_path_contains(slice_str(r->scope->root), slice_str(w.done)))
             code = fail(EXIT_FAILED, "'%s' leads out of %s, where this command's paths start", given, r->scope->root);
         memcpy(out, w.done, PATH_MAX);

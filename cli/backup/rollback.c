@@ -8,6 +8,7 @@
 #include "admin/client/host/kept_pages.h"
 #include "admin/client/identities/identity.h"
 #include "base/format.h"
+#include "base/scoped.h"
 #include "cli/backup/advice.h"
 #include "cli/backup/in_use.h"
 #include "cli/backup/rollback_holds.h"
@@ -36,13 +37,12 @@ struct run {
 static void print_change(void *choice, enum backup_difference kind, struct slice path, const struct fs_attr *attr)
 {
     const char *top = ((const struct choice *)choice)->target;
-    struct buf full = {0};
+    SCOPED_BUF full = {0};
     buf_printf(&full, "%s%s", top, path.n && top[1] ? "/" : "");
     put_bytes(&full, path);
     printf("%c ", "AMD"[kind]);
     kv_print_word(buf_slice(&full), false);
     puts(S_ISDIR(attr->mode) && full.n > 1 ? "/" : "");
-    buf_free(&full);
 }
 
 static bool contains(const char *dir, const char *path)
@@ -72,7 +72,7 @@ static int check_replacement(struct run *c, size_t at)
 /* Returns the number of lock holders, or an error. */
 static int report_file_locks(struct run *c, const char *prefix)
 {
-    struct buf files = {0};
+    SCOPED_BUF files = {0};
     int status = 0;
     for (size_t i = 0; i < c->count && status >= 0; i++) {
         status = in_use_suspect(c->client, c->job, c->choices[i].target);
@@ -80,7 +80,6 @@ static int report_file_locks(struct run *c, const char *prefix)
         if (status > 0) status = backup_replace_files(c->job, c->choices[i].path, &files);
     }
     if (status >= 0) status = in_use_report(c->client, c->job->timeout_ms, &files, prefix);
-    buf_free(&files);
     return status;
 }
 
@@ -200,12 +199,11 @@ static const struct fs_snapshot *find_first_state(struct run *c, uint32_t earlie
 
 static int replace(struct run *c, const struct choice *choice)
 {
-    char *advice = rollback_holds_advice(choice->target, c->remedy);
+    SCOPED_TEXT advice = rollback_holds_advice(choice->target, c->remedy);
     choice_start(c->r->resolver, choice);
     c->job->advice = advice;
     backup_replace(c->job, choice->path);
     c->job->advice = NULL;
-    free(advice);
     if (c->job->err) return catalog_job_failed(c->job, c->client);
     undelete_print_replaced(choice->target, &choice->version, c->job->progress.entries);
     return 0;

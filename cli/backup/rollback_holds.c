@@ -6,6 +6,7 @@
 #include "admin/hold/hold.h"
 #include "base/affix.h"
 #include "base/format.h"
+#include "base/scoped.h"
 #include "kv/proto/unscheduled.h"
 #include "util/text.h"
 
@@ -44,11 +45,10 @@ char *rollback_holds_advice(const char *path, const char *remedy)
 
 static bool shows_unfinished(const struct rollback_holds *h, const struct choice *choice, struct slice key)
 {
-    struct buf path = {0};
+    SCOPED_BUF path = {0};
     struct fs_attr root;
     buf_printf(&path, "/%.*s", (int)key.n, (const char *)key.p);
     const bool found = backup_find(job_of(h), choice->snapshot, (const char *)path.p, &root, NULL) == 0;
-    buf_free(&path);
     return found && backup_unfinished(job_of(h), choice->snapshot, &root);
 }
 
@@ -70,7 +70,7 @@ static void add_volume(struct rollback_holds *h, const struct kv_volume *entry, 
 static int add_volumes(struct rollback_holds *h, const struct choice *choice, struct slice entries, uint64_t *within)
 {
     const struct slice tree = slice_str(choice->target + 1);
-    struct buf omitted = {0};
+    SCOPED_BUF omitted = {0};
     struct kv_volume entry;
     bool has_asked = false;
     int err = 0;
@@ -86,14 +86,13 @@ static int add_volumes(struct rollback_holds *h, const struct choice *choice, st
         has_asked |= !contains;
         if (!kv_unscheduled_has(buf_slice(&omitted), entry.volume.id)) add_volume(h, &entry, choice, is_whole);
     }
-    buf_free(&omitted);
     return err;
 }
 
 static int find_volumes(struct rollback_holds *h)
 {
     const struct rollback *r = h->rollback;
-    struct buf entries = {0};
+    SCOPED_BUF entries = {0};
     struct kv_volume entry;
     size_t total = 0;
     int err = volumes_fetch(r->volumes, &entries);
@@ -104,7 +103,6 @@ static int find_volumes(struct rollback_holds *h)
         err = add_volumes(h, &r->choices[i], buf_slice(&entries), &within);
         h->only = i == 0 || within == h->only ? within : 0;
     }
-    buf_free(&entries);
     return err ? catalog_failed(err, "list the volumes") : 0;
 }
 
@@ -115,11 +113,10 @@ static bool continues(const struct rollback *r, struct slice advice)
 {
     bool found = false;
     for (size_t i = 0; i < r->count && !found; i++) {
-        struct buf subject = {0};
+        SCOPED_BUF subject = {0};
         put_subject(&subject, r->choices[i].target);
         found = advice.n > subject.n && slice_starts_with(advice, buf_slice(&subject)) &&
                 (advice.p[subject.n] == ' ' || advice.p[subject.n] == '/');
-        buf_free(&subject);
     }
     return found;
 }
@@ -135,7 +132,7 @@ static int read_use(const struct rollback_holds *h, uint64_t id, struct buf *rep
 static int take_volume(const struct rollback_holds *h, struct rollback_volume *v)
 {
     struct holds *holds = job_of(h)->holds;
-    struct buf reply = {0}, why = {0};
+    SCOPED_BUF reply = {0}, why = {0};
     struct kv_volume_use use;
     const bool needs_hold = v->is_whole || v->is_exclusive;
     int err = needs_hold ? 0 : read_use(h, v->id, &reply, &use);
@@ -149,12 +146,9 @@ static int take_volume(const struct rollback_holds *h, struct rollback_volume *v
         use.session = 0;
         hold_explain(&use, &why);
     }
-    const int code = why.n ? fail(EXIT_FAILED, "nothing has been changed, because %s", (const char *)why.p)
-                     : err ? catalog_failed(err, "hold the volume")
-                           : 0;
-    buf_free(&reply);
-    buf_free(&why);
-    return code;
+    return why.n ? fail(EXIT_FAILED, "nothing has been changed, because %s", (const char *)why.p)
+           : err ? catalog_failed(err, "hold the volume")
+                 : 0;
 }
 
 int rollback_holds_take(struct rollback_holds *holds)
@@ -176,10 +170,9 @@ int rollback_holds_begin(const struct rollback_holds *holds, const char *remedy)
 {
     int err = 0;
     for (size_t i = 0; i < holds->count && !err; i++) {
-        char *advice = rollback_holds_advice(holds->all[i].path, remedy);
+        SCOPED_TEXT advice = rollback_holds_advice(holds->all[i].path, remedy);
         err = mark(holds, holds->all[i].id, slice_str(advice));
         if (!err && !holds->all[i].is_whole) err = backup_show_unfinished(job_of(holds), holds->all[i].id, true);
-        free(advice);
     }
     if (err == -EBUSY) return fail(EXIT_FAILED, "a mount has just taken the volume; see `quorumfs volume list`");
     return err ? catalog_failed(err, "mark the volume as unfinished") : 0;

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/format.h"
+#include "base/scoped.h"
 #include "cli/backup/catalog.h"
 #include "cli/backup/omissions.h"
 #include "cli/kv.h"
@@ -172,14 +173,12 @@ static bool is_named(const struct command *c, const struct fs_snapshot *snapshot
 
 static int dry_run(struct command *c)
 {
-    struct buf ids = {0}, items = {0};
+    SCOPED_BUF ids = {0}, items = {0};
     for (size_t i = 0; i < c->catalog.count; i++)
         if (is_named(c, &c->catalog.snapshots[i])) put_u32(&ids, c->catalog.snapshots[i].id);
     const struct kv_op op = {.code = KV_SNAPSHOT_DRY_RUN, .data = buf_slice(&ids)};
     int code = scan_run(&c->client, op, c->timeout_ms, "compute the space", &items);
     if (!code) print_freed(c, ids.n / sizeof(uint32_t), buf_slice(&items));
-    buf_free(&ids);
-    buf_free(&items);
     return code;
 }
 
@@ -187,13 +186,12 @@ static int dry_run(struct command *c)
 static size_t list_standbys(struct command *c, struct kv_site_status *status, struct kv_standby out[KV_STANDBYS_MAX])
 {
     const struct kv_op op = {.code = KV_STANDBY_STATUS, .flags = KV_STANDBY_WITH_LIST};
-    struct buf reply = {0};
+    SCOPED_BUF reply = {0};
     size_t count = 0;
     if (cli_call(&c->client, &op, c->timeout_ms, NULL, &reply)) return 0;
     struct reader in = reader_of(buf_slice(&reply));
     kv_site_status_decode(&in, status);
     while (count < KV_STANDBYS_MAX && kv_standby_next(&in, &out[count])) count++;
-    buf_free(&reply);
     return count;
 }
 
@@ -300,7 +298,7 @@ static void print_volumes_json(struct slice histories)
     struct kv_volume_history h;
     kv_json_array("volumes");
     for (struct reader in = reader_of(histories); kv_volume_history_next(&in, &h);) {
-        struct buf path = {0};
+        SCOPED_BUF path = {0};
         put_u8(&path, '/');
         put_bytes(&path, h.key);
         kv_json_begin();
@@ -310,7 +308,6 @@ static void print_volumes_json(struct slice histories)
         kv_json_u64("newest_time", (uint64_t)h.newest_at / NS_PER_S);
         print_schedule_json(&h.schedule);
         kv_json_end(reader_left(&in) ? "," : "");
-        buf_free(&path);
     }
     kv_json_array_end("");
 }
@@ -346,14 +343,13 @@ static void print_omitted_json(const struct omitted *row)
 {
     kv_json_array("omitted_volumes");
     for (struct reader in = reader_of(buf_slice(&row->text)); reader_left(&in);) {
-        struct buf path = {0};
+        SCOPED_BUF path = {0};
         kv_json_begin();
         kv_json_u64("id", get_u64(&in));
         put_u8(&path, '/');
         put_bytes(&path, get_slice32(&in));
         if (path.n > 1) kv_json_bytes("path", buf_slice(&path));
         kv_json_end(reader_left(&in) ? "," : "");
-        buf_free(&path);
     }
     kv_json_array_end("");
 }
@@ -496,7 +492,7 @@ static int schedule_volume(struct command *c)
 
 static int schedule(struct command *c)
 {
-    struct buf encoded = {0};
+    SCOPED_BUF encoded = {0};
     if (c->volume) return schedule_volume(c);
     int code = options_given(&c->parsed, "--when-full") ? store_when_full(c) : EXIT_OK;
     bool changes = c->sets_schedule || c->off;
@@ -504,7 +500,6 @@ static int schedule(struct command *c)
     if (code) return code;
     kv_schedule_encode(&c->schedule, &encoded);
     int err = changes ? call(c, (struct kv_op){.code = KV_SNAPSHOT_SCHEDULE, .data = buf_slice(&encoded)}, NULL) : 0;
-    buf_free(&encoded);
     code = err ? catalog_failed(err, "change the schedule")
                : catalog_load(&c->catalog, &c->client, c->timeout_ms, UINT32_MAX);
     if (!code) code = load_when_full(c);

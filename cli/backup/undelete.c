@@ -7,6 +7,7 @@
 #include "admin/client/identities/identity.h"
 #include "admin/hold/hold.h"
 #include "base/format.h"
+#include "base/scoped.h"
 #include "cli/backup/rollback.h"
 #include "cli/backup/undelete_text.h"
 #include "cli/backup/undelete_user.h"
@@ -91,7 +92,7 @@ static int locate(struct command *c, const char *given, struct choice *choice)
 static char *advice_for(const struct choice *choice)
 {
     struct buf text = {0};
-    char *name = catalog_name(choice->catalog, choice->snapshot);
+    SCOPED_TEXT name = catalog_name(choice->catalog, choice->snapshot);
     buf_printf(&text, "an undelete has begun; finish it with `quorumfs undelete");
     text_shell_option(&text, "--from", name);
     if (strcmp(choice->path, choice->target) != 0) text_shell_option(&text, "--to", choice->target);
@@ -99,7 +100,6 @@ static char *advice_for(const struct choice *choice)
     text_shell_inline(&text, choice->path);
     if (text.n >= FS_VOLUME_ADVICE_MAX) buf_clear(&text);
     buf_printf(&text, "%s", text.n ? "`" : "an undelete has begun; repeat its command to finish it");
-    free(name);
     return (char *)text.p;
 }
 
@@ -108,7 +108,7 @@ static bool evict_holder(struct command *c, const char *target)
 {
     struct backup_job *job = &c->job;
     struct volume_snapshots around;
-    struct buf why = {0};
+    SCOPED_BUF why = {0};
     volume_snapshots_fetch(&c->volumes.client, job->timeout_ms, 0, target, &around);
     const uint64_t volume = around.history.volume;
     if (volume && hold_explain_refusal(job->loop, job->kv, volume, false, &why)) {
@@ -117,18 +117,16 @@ static bool evict_holder(struct command *c, const char *target)
             backup_fail(job, -EBUSY, "cannot restore '%.400s': %s", target, (const char *)why.p);
     }
     volume_snapshots_free(&around);
-    buf_free(&why);
     return !job->err;
 }
 
 static void copy(struct command *c, struct choice *choice)
 {
-    char *advice = advice_for(choice);
+    SCOPED_TEXT advice = advice_for(choice);
     choice_start(&c->resolver, choice);
     c->job.advice = advice;
     backup_undelete(&c->job, choice->path, choice->target);
     c->job.advice = NULL;
-    free(advice);
 }
 
 /* Among several paths, one that lacks nothing is no failure, because an interrupted run may have restored it. */
@@ -201,11 +199,9 @@ static int select_cluster(struct command *c, const char *given)
 {
     char rest[PATH_MAX];
     struct mount_entry mount;
-    char *absolute = resolve_absolute(given);
-    int code = scope_parse(&c->scope, "undelete", c->rollback.cluster,
-                           mount_table_locate(absolute, &mount, rest) ? absolute : NULL);
-    free(absolute);
-    return code;
+    SCOPED_TEXT absolute = resolve_absolute(given);
+    return scope_parse(&c->scope, "undelete", c->rollback.cluster,
+                       mount_table_locate(absolute, &mount, rest) ? absolute : NULL);
 }
 
 static int run_as_user(const struct command *c, const struct parsed_line *parsed)

@@ -4,6 +4,8 @@
 #include <sys/stat.h>
 
 #include "admin/client/words.h"
+#include "base/format.h"
+#include "base/scoped.h"
 #include "cli/kv.h"
 #include "cli/names.h"
 #include "util/text.h"
@@ -94,16 +96,21 @@ enum backup_choice undelete_choose(struct backup_history *history, const char *t
     return choice;
 }
 
+char *undelete_quote(struct slice snapshot)
+{
+    SCOPED_TEXT name = str_printf("%.*s", (int)snapshot.n, (const char *)snapshot.p);
+    struct buf quoted = {0};
+    text_shell_quote(&quoted, name);
+    put_u8(&quoted, 0);
+    return (char *)quoted.p;
+}
+
 static void note_older(const char *path, struct slice snapshot, uint64_t missing, bool replaces)
 {
-    char name[FS_NAME_MAX + 1];
-    struct buf quoted = {0};
-    snprintf(name, sizeof name, "%.*s", (int)snapshot.n, (const char *)snapshot.p);
-    text_shell_quote(&quoted, name);
-    notice("note: the older snapshot '%s' has %s in %s; to add %s, repeat %swith --from %.*s", name,
-           counted(missing, "more entry", "more entries").text, path, missing == 1 ? "it" : "them",
-           replaces ? "without --replace and " : "", (int)quoted.n, (const char *)quoted.p);
-    buf_free(&quoted);
+    SCOPED_TEXT quoted = undelete_quote(snapshot);
+    notice("note: the older snapshot '%.*s' has %s in %s; to add %s, repeat %swith --from %s", (int)snapshot.n,
+           (const char *)snapshot.p, counted(missing, "more entry", "more entries").text, path,
+           missing == 1 ? "it" : "them", replaces ? "without --replace and " : "", quoted);
 }
 
 void undelete_mention_older(struct backup_history *history, const struct backup_version *chosen, const char *path,

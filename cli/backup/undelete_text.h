@@ -21,5 +21,7 @@ int undelete_print_incomplete(const struct backup_job *job, const char *target, 
 int undelete_print_omitted(const struct backup_job *job, int code);
 void undelete_print_result(const struct backup_job *job, const char *target, const struct backup_version *version);
 void undelete_print_replaced(const char *target, const struct backup_version *version, uint64_t changed);
+/* Returns the name of a snapshot as a word of the shell. The caller frees it. */
+char *undelete_quote(struct slice snapshot);
 
 #endif

@@ -8,6 +8,7 @@
 #include "admin/client/cluster_spec.h"
 #include "admin/client/host/machine.h"
 #include "admin/client/words.h"
+#include "base/scoped.h"
 #include "cli/backup/resolve.h"
 #include "cli/backup/undelete_check.h"
 #include "cli/backup/undelete_text.h"
@@ -25,9 +26,8 @@ bool undelete_needs_mount(const char *spec, const char *path, bool replaces)
     struct cluster cluster;
     struct machine_path identity;
     if (geteuid() == 0 || io_identity_path()) return false;
-    char *absolute = resolve_absolute(path);
+    SCOPED_TEXT absolute = resolve_absolute(path);
     bool mounted = mount_table_locate(absolute, &mount, text);
-    free(absolute);
     if (!mounted) return false;
     if (!spec) spec = cluster_variable();
     int err = cluster_read(spec ? cluster_spec_expand(spec, text) : mount.source, &cluster);
@@ -82,9 +82,8 @@ static void read_present_or_deleted_link(const char *path, struct buf *target)
     struct mounted_versions all = {0};
     ssize_t length = readlink(path, text, sizeof text);
     if (length < 0 && errno == ENOENT && find_versions(path, &all) == 0 && all.history.count) {
-        char *newest = mounted_version_path(&all, all.v);
+        SCOPED_TEXT newest = mounted_version_path(&all, all.v);
         length = readlink(newest, text, sizeof text);
-        free(newest);
     }
     if (length > 0) buf_append(target, text, (size_t)length);
     free(all.v);
@@ -143,9 +142,8 @@ static int refuse_rivals(struct mounted_versions *all, const struct mounted_vers
     if (!pair[1]) return 0;
     fail(EXIT_FAILED, "two snapshots are named '%s'; omit --from, and give one of these as the PATH:", own->snapshot);
     for (size_t i = 0; i < 2; i++) {
-        char *path = mounted_version_path(all, pair[i]);
+        SCOPED_TEXT path = mounted_version_path(all, pair[i]);
         notice("  %s  %s", io_date(pair[i]->taken_s, date), path);
-        free(path);
     }
     return EXIT_FAILED;
 }

@@ -8,6 +8,7 @@
 #include "admin/client/words.h"
 #include "admin/hold/hold.h"
 #include "base/format.h"
+#include "base/scoped.h"
 #include "cli/backup/in_use.h"
 #include "cli/backup/rollback.h"
 #include "cli/backup/undelete_text.h"
@@ -50,9 +51,8 @@ static int roll_back(struct command *c, const struct catalog *catalog)
 {
     const struct history_request *q = c->request;
     struct choice choice = {.given = q->given, .catalog = catalog};
-    struct buf entry = {0};
+    SCOPED_BUF entry = {0};
     const int err = volumes_fetch_one(q->volumes, q->path, &entry, &(struct kv_volume){0});
-    buf_free(&entry);
     if (err == -ENODEV)
         return fail(EXIT_FAILED, "%s is not a volume; `quorumfs undelete --replace` rolls back any directory", q->path);
     if (err && err != -ENOENT) return catalog_failed(err, "find the volume");
@@ -142,11 +142,10 @@ static int make_clone(struct command *c, const struct catalog *catalog)
     int code = make_parents(q);
     if (code) return code;
     if (!q->from) kept_pages_warn(client, job->timeout_ms, "the clone");
-    char *advice = clone_advice(q);
+    SCOPED_TEXT advice = clone_advice(q);
     job->advice = advice;
     if (backup_clone(job, &clone)) code = catalog_job_failed(job, client);
     if (clone.has_draft) fail(code, "%s", advice);
-    free(advice);
     if (!code) print_clone(q, &clone);
     return job->err == -EEXIST ? EXIT_CONFLICT : code;
 }
@@ -160,10 +159,9 @@ int volume_clone(const struct history_request *request)
 static int discard_clone(struct command *c, const struct catalog *catalog)
 {
     bool found;
-    char *advice = clone_advice(c->request);
+    SCOPED_TEXT advice = clone_advice(c->request);
     c->job.advice = advice;
     backup_clone_discard(&c->job, c->request->target, &found);
-    free(advice);
     if (c->job.err) return catalog_job_failed(&c->job, &c->request->volumes->client);
     if (!found) notice("note: there is no unfinished clone for %s", c->request->target);
     return 0;
@@ -200,7 +198,7 @@ static int examine_volume(const struct history_request *q, struct fs_volume *vol
     struct volumes *v = q->volumes;
     struct volume_snapshots own = {0};
     struct kv_volume entry = {0};
-    struct buf bytes = {0};
+    SCOPED_BUF bytes = {0};
     int err = volumes_fetch_one(v, q->path, &bytes, &entry);
     if (!err) err = volumes_check_parent(v, FS_ROOT_INO);
     if (err == -ENOSPC || err == -ENOMEM) err = 0;
@@ -208,7 +206,6 @@ static int examine_volume(const struct history_request *q, struct fs_volume *vol
     *volume = entry.volume;
     *snapshots = own.history.count;
     volume_snapshots_free(&own);
-    buf_free(&bytes);
     if (!err) return 0;
     return fail(err == -ETIMEDOUT ? EXIT_UNREACHABLE : EXIT_FAILED, "cannot delete %s: %s", q->path[0] ? q->path : "/",
                 volumes_explain(err));
@@ -218,11 +215,10 @@ static int examine_volume(const struct history_request *q, struct fs_volume *vol
 static int refuse_locked(const struct history_request *q, struct backup_job *job)
 {
     struct cli_client *client = &q->volumes->client;
-    struct buf files = {0};
+    SCOPED_BUF files = {0};
     int holders = in_use_suspect(client, job, q->path);
     if (holders > 0 && !backup_replace_files(job, q->path, &files))
         holders = in_use_report(client, job->timeout_ms, &files, "");
-    buf_free(&files);
     if (job->err) return catalog_job_failed(job, client);
     if (!holders) holders = in_use_report_keys(client, job->timeout_ms, q->path, "");
     if (holders <= 0) return holders ? catalog_failed(holders, "list the locks") : 0;
@@ -248,7 +244,7 @@ int volume_delete_recursively(const struct history_request *q)
     int code = examine_volume(q, &volume, &snapshots);
     if (!code) code = confirm_deletion(q, &volume, snapshots);
     if (code) return code;
-    char *advice = deletion_advice(q->path);
+    SCOPED_TEXT advice = deletion_advice(q->path);
     struct backup_job job = {
         .loop = client->loop, .kv = client->kv, .timeout_ms = q->volumes->timeout_ms, .advice = advice};
     job.holds = holds_new(job.loop, job.kv, job.timeout_ms);
@@ -257,6 +253,5 @@ int volume_delete_recursively(const struct history_request *q)
     if (!code && backup_delete_volume(&job, volume.id, q->path)) code = catalog_job_failed(&job, client);
     if (code && job.changed) fail(code, "%s is unfinished: %s", q->path, advice);
     holds_free(job.holds);
-    free(advice);
     return code;
 }

@@ -45,7 +45,7 @@ PUBLIC = ("admin/backup/undelete/choice.h admin/backup/undelete/mounted.h admin/
           "io/spares.h "
           "admin/standby/transfer/standby.h "
           "base/authority.h base/backoff.h base/base64.h base/calendar.h base/contention.h base/disk_advice.h "
-          "base/affix.h base/codec.h base/format.h base/hex.h base/json_reader.h base/locality.h base/utf8.h "
+          "base/affix.h base/codec.h base/format.h base/hex.h base/json_reader.h base/locality.h base/scoped.h base/utf8.h "
           "base/version.h "
           "mount/cache/kept.h mount/cache/loans.h mount/cache/programs.h mount/cache/tenure.h "
           "mount/cache/readahead.h fs/access.h fs/accounts/account.h fs/accounts/du.h fs/accounts/marks.h "

@@ -118,13 +118,12 @@ const char *backup__acl_from_entry(struct backup__member *member, struct archive
         !add_text(entry, ARCHIVE_ENTRY_ACL_TYPE_DEFAULT, &pax->default_acl))
         return "its ACL is malformed";
     for (const struct kind *kind = KINDS; kind < KINDS + KIND_COUNT; kind++) {
-        struct buf value = {0};
+        SCOPED_BUF value = {0};
         if (libarchive.entry_acl_count(entry, kind->type) == 0 || backup__member_has_xattr(member, kind->xattr))
             continue;
         put_u32(&value, POSIX_ACL_XATTR_VERSION);
         for (size_t i = 0; i < TAG_COUNT && known; i++) known = encode_tag(entry, kind->type, &TAGS[i], &value);
         backup__member_add_xattr(member, slice_str(kind->xattr), buf_slice(&value));
-        buf_free(&value);
     }
     return known ? NULL : "its ACL names a user or group that this machine does not have";
 }

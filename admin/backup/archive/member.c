@@ -34,13 +34,12 @@ void backup__member_add_xattr(struct backup__member *member, struct slice name, 
 
 void backup__member_remove_xattrs(struct backup__member *member, bool (*matches)(struct slice name))
 {
-    struct buf all = member->xattrs;
+    SCOPED_BUF all = member->xattrs;
     member->xattrs = (struct buf){0};
     for (struct reader in = reader_of(buf_slice(&all)); reader_left(&in);) {
         struct slice name = get_slice32(&in), value = get_slice32(&in);
         if (!matches(name)) backup__member_add_xattr(member, name, value);
     }
-    buf_free(&all);
 }
 
 bool backup__member_get_xattr(const struct backup__member *member, const char *name, struct slice *value)
@@ -102,7 +101,7 @@ bool backup__member_is_volume(const struct backup__member *member)
 
 static void put_xattrs(struct reader *xattrs, struct archive_entry *entry)
 {
-    struct buf name = {0};
+    SCOPED_BUF name = {0};
     for (size_t bytes = 0; reader_left(xattrs) && bytes < HEADER_XATTR_BYTES;) {
         buf_clear(&name);
         put_bytes(&name, get_slice32(xattrs));
@@ -111,7 +110,6 @@ static void put_xattrs(struct reader *xattrs, struct archive_entry *entry)
         backup__acl_to_entry(buf_slice(&name), value, entry);
         bytes += RECORD_OVERHEAD + ESCAPE_BYTES * name.n + value.n;
     }
-    buf_free(&name);
 }
 
 void backup__member_to_entry(struct backup__member *member, struct reader *xattrs, struct archive_entry *entry)

@@ -51,7 +51,7 @@ static bool parse_record(struct slice text, struct record *out)
 /* Writers escape bytes of the name as %XX. */
 static void take_xattr(struct backup__pax *pax, const struct record *record)
 {
-    struct buf name = {0};
+    SCOPED_BUF name = {0};
     for (size_t at = strlen(XATTR_PREFIX); at < record->key.n;) {
         const uint8_t *p = record->key.p + at;
         bool escaped = at + ESCAPE_BYTES <= record->key.n && p[0] == '%' && isxdigit(p[1]) && isxdigit(p[2]);
@@ -60,7 +60,6 @@ static void take_xattr(struct backup__pax *pax, const struct record *record)
     }
     put_slice32(&pax->xattrs, buf_slice(&name));
     put_slice32(&pax->xattrs, record->value);
-    buf_free(&name);
 }
 
 /* Returns true if libarchive must not see the record. */

@@ -66,14 +66,13 @@ static bool read_more(struct backup__source *s)
 
 static struct slice next_inflated(struct backup__source *s)
 {
-    struct buf why = {0};
+    SCOPED_BUF why = {0};
     buf_clear(&s->inflated);
     do {
         if (unpack_next(s->gzip, &s->input, &s->inflated, BUFFER_BYTES, &why))
             backup__source_damaged(s, "its gzip data is invalid or does not match its checksum");
     } while (s->inflated.n == 0 && read_more(s));
     if (s->inflated.n == 0 && unpack_end(s->gzip, &why)) backup__source_damaged(s, "its gzip data ends unexpectedly");
-    buf_free(&why);
     return buf_slice(&s->inflated);
 }
 

@@ -52,11 +52,10 @@ static void emit_omitted(struct backup__writer *w)
 /* The encoder writes all records of an extended header at once. */
 static void emit_header_part(struct backup__writer *w, struct slice bytes)
 {
-    struct buf copy = {0};
+    SCOPED_BUF copy = {0};
     put_bytes(&copy, bytes);
     backup__pax_hide_cut_name(copy.p, copy.n);
     emit(w, buf_slice(&copy));
-    buf_free(&copy);
 }
 
 static la_ssize_t on_output(struct archive *encoder, void *writer, const void *bytes, size_t size)

@@ -11,7 +11,6 @@
  * repetition continues a draft of the same source and moment, and discards any other. */
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "admin/backup/undelete/copied_volumes.h"
 #include "admin/backup/remove.h"
@@ -41,7 +40,7 @@ struct draft {
     struct record record;
 };
 
-static int call(struct draft *d, struct kv_op op) { return backup__call(d->job, &op, &(struct kv_reply){0}); }
+static int call(struct draft *d, struct kv_op op) { return backup__call(d->job, &op, NULL); }
 
 static int judge(struct draft *d, int err, const char *action)
 {
@@ -55,28 +54,24 @@ static int judge(struct draft *d, int err, const char *action)
 
 static void read_record(struct draft *d)
 {
-    struct backup__request request = {0};
+    SCOPED_BUF value = {0};
     uint64_t *const fields[] = {&d->record.source, &d->record.is_live, &d->record.snapshot, &d->record.is_filled};
-    backup__start(d->job, &request,
-                  &(struct kv_op){.code = KV_GETXATTR, .ino = d->id, .name = slice_str(FS_CLONE_XATTR)});
-    const int err = backup__finish(d->job, &request);
-    struct slice rest = err ? slice_str("") : request.reply.data;
+    const int err = backup__get_xattr(d->job, d->id, FS_CLONE_XATTR, &value);
+    struct slice rest = buf_slice(&value);
     d->record = (struct record){0};
     for (size_t i = 0; i < sizeof fields / sizeof *fields && rest.n; i++)
         rest = slice_after(rest, min_u64(backup__decimal(rest, fields[i]) + 1, rest.n));
     judge(d, err == -ENODATA ? 0 : err, "read the state of the unfinished clone");
-    buf_free(&request.data);
 }
 
 static int write_record(struct draft *d)
 {
     const struct record *r = &d->record;
-    char *text = str_printf("%" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64 " ", r->source, r->is_live, r->snapshot,
-                            r->is_filled);
+    SCOPED_TEXT text = str_printf("%" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64 " ", r->source, r->is_live,
+                                  r->snapshot, r->is_filled);
     const struct kv_op op = {
         .code = KV_SETXATTR, .ino = d->id, .name = slice_str(FS_CLONE_XATTR), .data = slice_str(text)};
     judge(d, call(d, op), "record the progress of the clone");
-    free(text);
     return d->job->err;
 }
 
@@ -91,18 +86,16 @@ static struct slice temporary_name(const struct draft *d, char text[FS_NAME_MAX 
 
 static bool find_temporary(struct draft *d, struct slice name, struct fs_snapshot *out)
 {
-    struct backup__request request = {0};
+    SCOPED_BUF list = {0};
     struct kv_volume_history history;
     bool found = false;
-    if (d->job->err) return false;
-    backup__start(d->job, &request, &(struct kv_op){.code = KV_VSNAP_LIST, .ino = d->record.source});
-    judge(d, backup__finish(d->job, &request), "list the snapshots of the volume");
-    struct reader in = reader_of(request.reply.data);
+    const struct kv_op op = {.code = KV_VSNAP_LIST, .ino = d->record.source};
+    judge(d, backup__ask(d->job, &op, NULL, &list), "list the snapshots of the volume");
+    struct reader in = reader_of(buf_slice(&list));
     if (!d->job->err && kv_volume_history_next(&in, &history))
         while (!found && kv_snapshot_next(&in, out)) found = slice_eq(out->name, name);
     out->name = name;
     out->volume = d->record.source;
-    buf_free(&request.data);
     return found;
 }
 
@@ -233,14 +226,10 @@ static int fill(struct draft *d, struct backup_clone *clone)
 
 static int check_limits(struct draft *d, const struct backup_clone *clone)
 {
-    struct backup__request request = {0};
     struct kv_statfs space = {0};
     const struct fs_amount most = clone->must_fit;
     if (d->job->err || (!most.bytes && !most.files)) return d->job->err;
-    backup__start(d->job, &request, &(struct kv_op){.code = KV_VOLUME_STATFS, .ino = d->id});
-    const int err = backup__finish(d->job, &request);
-    judge(d, err ? err : kv_statfs_decode(request.reply.data, &space), "read the size of the clone");
-    buf_free(&request.data);
+    judge(d, backup__statfs(d->job, d->id, &space), "read the size of the clone");
     if ((most.bytes && space.used.bytes > most.bytes) || (most.files && space.used.files > most.files))
         backup_fail(d->job, -EDQUOT, "the clone needs at least --size %" PRIu64 " and --files %" PRIu64,
                     space.used.bytes, space.used.files);
@@ -310,11 +299,9 @@ int backup_clone_discard(struct backup_job *job, const char *target, bool *found
 
 static int check_snapshot(struct backup_job *job, const struct backup_clone *clone)
 {
-    struct backup__tree tree;
+    const struct backup__tree tree = backup__tree_followed(job, clone->from);
     struct backup__member root;
     const struct slice name = clone->from->name;
-    backup__tree_open(job, clone->from, &tree);
-    backup__tree_follow(job, &tree);
     judge(&(struct draft){.job = job}, backup__scan_top(job, tree, slice_str(clone->source + 1), &root),
           "read the snapshot");
     if (backup__member_is_excluded(&root))

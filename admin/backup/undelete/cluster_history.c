@@ -28,29 +28,25 @@ static bool find_version(struct backup_history *history, size_t age, struct back
  * gone. Returns SIZE_MAX if the directory has no such mark. */
 static size_t read_mark_of_user(const struct backup_cluster_history *h, uint64_t tag, const struct fs_attr *dir)
 {
-    struct backup__request request = {.reply.status = -ENODATA};
-    const struct kv_op op = {.code = KV_GETXATTR, .ino = dir->ino | tag, .name = slice_str(FS_USER_MARK)};
-    if (S_ISDIR(dir->mode) && dir->has_xattr && !h->job->err) backup__start(h->job, &request, &op);
-    size_t age = backup__finish(h->job, &request) < 0 ? SIZE_MAX : 0;
-    while (age < h->history.count && !slice_eq(backup_snapshot_of(h, age)->name, request.reply.data)) age++;
-    buf_free(&request.data);
+    SCOPED_BUF name = {0};
+    size_t age = 0;
+    if (!S_ISDIR(dir->mode) || !dir->has_xattr || backup__get_xattr(h->job, dir->ino | tag, FS_USER_MARK, &name) < 0)
+        return SIZE_MAX;
+    while (age < h->history.count && !slice_eq(backup_snapshot_of(h, age)->name, buf_slice(&name))) age++;
     return age;
 }
 
 static bool is_omitted(struct backup_history *history, const struct backup_version *version)
 {
     const struct backup_cluster_history *h = cluster_of(history);
-    struct backup__tree tree;
+    const struct backup__tree tree = backup__tree_followed(h->job, backup_snapshot_of(h, version->age));
     struct backup__member dir = {0};
-    struct buf key = {0};
-    backup__tree_open(h->job, backup_snapshot_of(h, version->age), &tree);
-    backup__tree_follow(h->job, &tree);
+    SCOPED_BUF key = {0};
     const bool asks = S_ISDIR(version->attr.mode) && backup__path_argument(h->job, h->path, &key) == 0;
     const int err = asks ? backup__scan_top(h->job, tree, buf_slice(&key), &dir) : 0;
     if (err && err != -ESTALE) backup__read_failed(h->job, err, &key);
     const bool omitted = backup__member_is_excluded(&dir);
     backup__member_free(&dir);
-    buf_free(&key);
     return omitted;
 }
 
@@ -96,19 +92,16 @@ static bool compare_versions(struct backup_history *history, const struct backup
 {
     const struct backup_cluster_history *h = cluster_of(history);
     struct backup_job *job = h->job;
-    struct backup__tree trees[2];
+    struct backup__tree trees[2] = {backup__tree_followed(job, backup_snapshot_of(h, older->age)),
+                                    backup__tree_followed(job, backup_snapshot_of(h, newer->age))};
     const struct backup__selector selector = {.any_number = true, .wants = count_change, .ctx = out};
-    struct buf key = {0}, picks = {0};
+    SCOPED_BUF key = {0};
+    struct buf picks = {0};
     job->action = "compare";
-    for (unsigned i = 0; i < 2; i++) {
-        backup__tree_open(job, backup_snapshot_of(h, (i ? newer : older)->age), &trees[i]);
-        backup__tree_follow(job, &trees[i]);
-    }
     backup__path_argument(job, h->path, &key);
     backup__select_changes(job, trees, &key, &selector, &picks);
     if (!job->err) backup__scan_both(job, trees, &key, count_pair, out);
     backup__picks_free(&picks);
-    buf_free(&key);
     int err = job->err;
     if (err) out->missing = 0;
     if (err != -EINTR) job->err = 0;

@@ -370,7 +370,7 @@ static void finish_attempt(struct backup__copier *c, struct attempt *attempt, st
 static void settle_links(struct backup__copier *c)
 {
     struct omap_iter it;
-    struct buf refilled = {0};
+    SCOPED_BUF refilled = {0};
     if (c->pending->attempts.n) backup__pipeline_drain(&c->pipeline);
     for (size_t at = 0; at < c->pending->attempts.n; at += sizeof(struct attempt))
         finish_attempt(c, (struct attempt *)(c->pending->attempts.p + at), &refilled);
@@ -380,7 +380,6 @@ static void settle_links(struct backup__copier *c)
         backup__inode_release(dir->inode);
     }
     buf_free(&c->pending->attempts);
-    buf_free(&refilled);
     if (omap_count(c->pending->copying)) backup__pipeline_drain(&c->pipeline);
     for (omap_seek(&it, c->pending->copying, slice_of("", 1)); it.valid; omap_next(&it)) {
         struct copying copying;
@@ -427,14 +426,13 @@ static bool copy_parent(struct backup__copier *c, const struct fs_attr *found)
     struct backup__tree tree = c->tree;
     tree.optional = true;
     tree.picks = NULL;
-    struct buf key = {0};
+    SCOPED_BUF key = {0};
     kv_path_normalize(backup__text(&c->shown), &key);
     backup__scan_open(&scan, c->job, tree, &key);
     bool exists = backup__scan_next(&scan) && S_ISDIR(scan.member.attr.mode);
     if (exists && found) backup__copier_enter(c, &scan.member, found);
     if (exists && !found && is_admitted(c, &scan.member)) copy_directory(c, &scan.member);
     backup__scan_close(&scan);
-    buf_free(&key);
     return exists;
 }
 
@@ -475,10 +473,7 @@ static void visit_member(struct backup__copier *c, struct backup__member *member
     if (backup__is_draft(kv_path_last(&parent)) && !c->replaces) return backup__copier_skip(c, member);
     while (backup__copier_current(c)->path_length > parent.n) pop(c);
     buf_clear(&c->shown);
-    put_u8(&c->shown, '/');
-    put_bytes(&c->shown, buf_slice(&c->to));
-    if (c->to.n && member->path.n) put_u8(&c->shown, '/');
-    put_bytes(&c->shown, buf_slice(&member->path));
+    backup__put_absolute(&c->shown, buf_slice(&c->to), buf_slice(&member->path));
     struct slice path = slice_str(backup__text(&c->shown)); /* A later terminator must not move the name. */
     if (backup__member_is_volume(member) && !is_in_place(c)) backup__copy_drop_labels(member);
     visit(c, member, kv_path_last(&path));
@@ -508,8 +503,7 @@ int backup__copier_open(struct backup__copier *c, struct backup_job *job, const 
     c->pending->copying = omap_new();
     job->action = "restore";
     backup__pipeline_init(&c->pipeline, job, false);
-    backup__tree_open(job, job->snapshot, &c->tree);
-    backup__tree_follow(job, &c->tree);
+    c->tree = backup__tree_followed(job, job->snapshot);
     backup__path_argument(job, from, &c->from);
     if (backup__path_argument(job, to, &c->to) == 0) backup__copier_enter_parents(c);
     return job->err;

@@ -11,10 +11,9 @@ static bool was_in_parity_volume(struct backup__copier *c)
 {
     struct fs_attr top;
     struct fs_volume_settings settings = {0};
-    struct buf path = backup__joined(buf_slice(&c->from), slice_str(""));
+    SCOPED_BUF path = backup__joined(buf_slice(&c->from), slice_str(""));
     backup_find(c->job, c->job->snapshot, backup__text(&path), &top, NULL);
     if (top.ino) backup__settings_of(c->job, top.ino | fs_snapshot_tag(c->job->snapshot->id), &settings);
-    buf_free(&path);
     return settings.volume.parity;
 }
 
@@ -48,7 +47,7 @@ struct backup__sides backup__copier_sides(const struct backup__copier *c, struct
 
 static void fail_at(struct backup_job *job, int err, struct slice shown)
 {
-    struct buf path = {0};
+    SCOPED_BUF path = {0};
     put_bytes(&path, shown);
     if (err == -EIO)
         backup_fail(job, err,
@@ -57,7 +56,6 @@ static void fail_at(struct backup_job *job, int err, struct slice shown)
                     backup__text(&path));
     else
         backup__restore_failed(job, err, backup__text(&path));
-    buf_free(&path);
 }
 
 enum { READS_MAX = 4 };

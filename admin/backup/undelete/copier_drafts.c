@@ -21,7 +21,8 @@ static struct kv_op rename_op(uint64_t parent, struct slice from, struct slice t
 static uint64_t number_of(struct backup_job *job, uint64_t parent, struct slice name)
 {
     struct kv_reply found;
-    return backup__call(job, &(struct kv_op){.code = KV_LOOKUP, .ino = parent, .name = name}, &found) ? 0 : found.attr.ino;
+    return backup__call(job, &(struct kv_op){.code = KV_LOOKUP, .ino = parent, .name = name}, &found) ? 0
+                                                                                                      : found.attr.ino;
 }
 
 /* A volume that a run still holds cannot be renamed. Holding it keeps that run from publishing it. */
@@ -42,31 +43,30 @@ static void discard(struct backup_job *job, uint64_t parent, struct slice draft,
     const struct kv_op take = rename_op(parent, draft, slice_str(taken.text));
     const bool is_marked = backup_unfinished(job, NULL, attr);
     if (is_marked || (S_ISDIR(attr->mode) && backup__is_users_draft(attr))) {
-        const bool is_taken =
-            backup__call(job, &take, &(struct kv_reply){0}) == 0 && number_of(job, parent, take.name2) == attr->ino;
+        const bool is_taken = backup__call(job, &take, NULL) == 0 && number_of(job, parent, take.name2) == attr->ino;
         if (is_taken && !is_marked)
             backup__remove_as_owner(job, parent, take.name2, attr, path);
         else if (is_taken || (is_marked && hold_draft(job, parent, draft, attr->ino, path)))
             backup__remove(job, parent, is_taken ? take.name2 : draft, attr->ino, path);
     } else if (!S_ISREG(attr->mode)) {
         const struct kv_op op = {.code = S_ISDIR(attr->mode) ? KV_RMDIR : KV_UNLINK, .ino = parent, .name = draft};
-        backup__call(job, &op, &(struct kv_reply){0});
+        backup__call(job, &op, NULL);
     }
     if (job->err == -ENOENT || job->err == -ENOTEMPTY) job->err = 0; /* Another run is at work there. */
 }
 
 /* Discards the drafts for a path, or only one of them, whatever it is called by now. */
-static void discard_drafts(struct backup__copier *c, struct backup_job *job, uint64_t parent, const char *path, const struct backup__draft *only)
+static void discard_drafts(struct backup__copier *c, struct backup_job *job, uint64_t parent, const char *path,
+                           const struct backup__draft *only)
 {
-    struct backup__request request = {0};
+    SCOPED_BUF page = {0};
     struct fs_attr attr;
     struct slice entry, above = slice_str(path);
     const struct backup__draft_name any = backup__draft_name(kv_path_last(&above), 0);
     const struct kv_op op = {
         .code = KV_READDIR, .ino = parent, .name = slice_of(any.text, DRAFT_STEM_BYTES), .len = LISTING_BYTES};
-    backup__start(job, &request, &op);
-    backup__finish(job, &request);
-    for (struct reader in = reader_of(request.reply.data);
+    backup__ask(job, &op, NULL, &page);
+    for (struct reader in = reader_of(buf_slice(&page));
          kv_dirent_next(&in, &entry, &attr) && slice_starts_with(entry, op.name);) {
         if (only && attr.ino != backup__inode_number(only->inode) && !slice_eq(entry, slice_str(only->name.text)))
             continue;
@@ -75,7 +75,6 @@ static void discard_drafts(struct backup__copier *c, struct backup_job *job, uin
         if (!job->err) discard(job, parent, entry, &attr, path);
         job->changed = changed;
     }
-    buf_free(&request.data);
 }
 
 void backup__drafts_discard_earlier(struct backup__copier *c, uint64_t parent)
@@ -128,9 +127,8 @@ static void abandon(struct backup__copier *c, const struct backup__draft *d)
     if (!job.err) discard_drafts(c, &job, d->parent, d->path, d);
     if (c->pending->has_named_draft || !job.warn) return;
     c->pending->has_named_draft = job.err || number_of(&job, d->parent, slice_str(d->name.text));
-    char *path = str_printf("%.*s/%s", (int)above.n, (const char *)above.p, d->name.text);
+    SCOPED_TEXT path = str_printf("%.*s/%s", (int)above.n, (const char *)above.p, d->name.text);
     if (c->pending->has_named_draft) backup__warn(c->job, DRAFT_ADVICE, path);
-    free(path);
 }
 
 void backup__drafts_publish(struct backup__copier *c)

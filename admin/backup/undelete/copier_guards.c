@@ -8,21 +8,13 @@ struct backup__guard backup__member_guard(const struct backup__member *member)
     return backup__guard_of(member->attr.uid, member->attr.gid, member->attr.mode, acl);
 }
 
-static bool read_xattr(struct backup_job *job, const struct fs_attr *attr, const char *name,
-                       struct backup__request *request)
-{
-    if (!attr->has_xattr || job->err) return false;
-    backup__start(job, request, &(struct kv_op){.code = KV_GETXATTR, .ino = attr->ino, .name = slice_str(name)});
-    return backup__finish(job, request) >= 0;
-}
-
 struct backup__guard backup__read_guard(struct backup_job *job, const struct fs_attr *attr)
 {
-    struct backup__request request = {0};
-    struct slice acl = read_xattr(job, attr, FS_XATTR_ACL_ACCESS, &request) ? request.reply.data : slice_str("");
-    struct backup__guard guard = backup__guard_of(attr->uid, attr->gid, attr->mode, acl);
-    guard.is_stand_in = S_ISDIR(attr->mode) && read_xattr(job, attr, STAND_IN_XATTR, &request);
-    buf_free(&request.data);
+    SCOPED_BUF value = {0};
+    if (attr->has_xattr) backup__get_xattr(job, attr->ino, FS_XATTR_ACL_ACCESS, &value);
+    struct backup__guard guard = backup__guard_of(attr->uid, attr->gid, attr->mode, buf_slice(&value));
+    guard.is_stand_in =
+        S_ISDIR(attr->mode) && attr->has_xattr && backup__get_xattr(job, attr->ino, STAND_IN_XATTR, &value) >= 0;
     return guard;
 }
 
@@ -61,10 +53,9 @@ static struct backup__guard enter_past(struct backup__copier *c, unsigned skippe
     struct backup__guard innermost = {0};
     struct fs_attr at;
     struct slice parent = buf_slice(&c->from);
-    struct buf path = {0};
+    SCOPED_BUF path = {0};
     kv_path_last(&parent);
-    put_u8(&path, '/');
-    put_bytes(&path, parent);
+    backup__put_absolute(&path, parent, slice_str(""));
     bool found = backup_find(c->job, c->job->snapshot, backup__text(&path), &at, NULL) == 0;
     at.ino |= fs_snapshot_tag(c->job->snapshot->id);
     for (unsigned up = 0; found; up++) {
@@ -72,7 +63,6 @@ static struct backup__guard enter_past(struct backup__copier *c, unsigned skippe
         if (up > skipped) backup__merge_enter(&c->merge, backup__read_guard(c->job, &at), (struct backup__guard){0});
         found = fs_untagged(at.ino) != FS_ROOT_INO && look_up_directory(c->job, slice_str(".."), &at);
     }
-    buf_free(&path);
     return innermost;
 }
 

@@ -25,10 +25,7 @@ bool backup__survives_as(struct backup_job *job, const struct backup__member *me
 static bool look_up(struct walk *w, const struct backup__member *member, struct fs_attr *out)
 {
     struct backup_job *job = w->copier->job;
-    struct buf path = {0};
-    put_bytes(&path, buf_slice(&w->top));
-    if (w->top.n && member->path.n) put_u8(&path, '/');
-    put_bytes(&path, buf_slice(&member->path));
+    SCOPED_BUF path = backup__joined(buf_slice(&w->top), buf_slice(&member->path));
     struct slice parent = buf_slice(&path), name = kv_path_last(&parent);
     if (!slice_eq(parent, buf_slice(&w->dir_path))) {
         buf_clear(&w->dir_path);
@@ -40,7 +37,6 @@ static bool look_up(struct walk *w, const struct backup__member *member, struct 
     const struct kv_op op = {.code = KV_LOOKUP, .ino = w->dir.ino, .name = name};
     bool found = w->dir.ino && backup__call(job, &op, &reply) == 0;
     *out = reply.attr;
-    buf_free(&path);
     return found;
 }
 

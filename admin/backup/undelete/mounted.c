@@ -35,7 +35,7 @@ char *mounted_version_path(const struct mounted_versions *all, const struct moun
 /* It follows no symbolic link, which could lead out of the snapshot. */
 static int examine(const struct mounted_versions *all, struct mounted_version *version)
 {
-    char *path = mounted_version_path(all, version);
+    SCOPED_TEXT path = mounted_version_path(all, version);
     struct stat *st = &version->st;
     int err = 0;
     for (char *slash = path + strlen(list_of(all, version)); !err && (slash = strchr(slash + 1, '/')); *slash = '/') {
@@ -43,7 +43,6 @@ static int examine(const struct mounted_versions *all, struct mounted_version *v
         err = lstat(path, st) ? -errno : S_ISDIR(st->st_mode) ? 0 : -ENOENT;
     }
     if (!err && (lstat(path, st) || (!S_ISLNK(st->st_mode) && eaccess(path, R_OK)))) err = -errno;
-    free(path);
     return err == -ENODATA ? -ENOENT : err; /* The snapshot omits the volume. */
 }
 
@@ -63,7 +62,7 @@ static bool append_name_of(struct buf *path, uint64_t ino)
  * their parent. Returns whether the version's path has changed. */
 static bool follow_renames(const struct mounted_versions *all, struct mounted_version *version)
 {
-    struct buf past = {0}, present = {0};
+    SCOPED_BUF past = {0}, present = {0};
     const char *list = list_of(all, version), *path = all->path + version->root;
     buf_printf(&past, "%s/%s", list, version->snapshot);
     buf_printf(&present, "%.*s", (int)(strlen(list) - strlen(LIST_SUFFIX)), list);
@@ -73,10 +72,9 @@ static bool follow_renames(const struct mounted_versions *all, struct mounted_ve
         end = strchrnul(name + 1, '/');
         int length = (int)(end - name);
         buf_printf(&present, "%.*s", length, name);
-        char *same = str_printf("%s%.*s", (const char *)past.p, length, name);
+        SCOPED_TEXT same = str_printf("%s%.*s", (const char *)past.p, length, name);
         bool differs = lstat((const char *)present.p, &now) == 0 && S_ISDIR(now.st_mode) &&
                        (lstat(same, &then) || fs_untagged(then.st_ino) != now.st_ino);
-        free(same);
         if (differs && append_name_of(&past, now.st_ino))
             version->unchanged = strlen(end);
         else
@@ -84,8 +82,6 @@ static bool follow_renames(const struct mounted_versions *all, struct mounted_ve
     }
     bool changed = version->unchanged < strlen(path) && past.n - root < PATH_MAX;
     if (changed) memcpy(version->path, past.p + root, past.n - root + 1);
-    buf_free(&past);
-    buf_free(&present);
     return changed;
 }
 
@@ -222,18 +218,14 @@ static bool find_version(struct backup_history *h, size_t age, struct backup_ver
 static bool is_omitted(struct backup_history *h, const struct backup_version *version)
 {
     const struct mounted_version *v = &versions_of(h)->v[version->age];
-    char *path = mounted_version_path(versions_of(h), v);
-    bool omitted = mounted__is_omitted(AT_FDCWD, path, &v->st);
-    free(path);
-    return omitted;
+    SCOPED_TEXT path = mounted_version_path(versions_of(h), v);
+    return mounted__is_omitted(AT_FDCWD, path, &v->st);
 }
 
 static bool is_unfinished(struct backup_history *h, const struct backup_version *version)
 {
-    char *path = mounted_version_path(versions_of(h), &versions_of(h)->v[version->age]);
-    bool is_marked = lgetxattr(path, FS_USER_MARK, NULL, 0) > 0;
-    free(path);
-    return is_marked;
+    SCOPED_TEXT path = mounted_version_path(versions_of(h), &versions_of(h)->v[version->age]);
+    return lgetxattr(path, FS_USER_MARK, NULL, 0) > 0;
 }
 
 static size_t find_interrupted(struct backup_history *h, const char *target)
@@ -247,26 +239,23 @@ static bool compare_versions(struct backup_history *h, const struct backup_versi
                              const struct backup_version *newer, struct backup_count *out)
 {
     const struct mounted_versions *all = versions_of(h);
-    char *old_top = mounted_version_path(all, &all->v[older->age]);
-    char *new_top = mounted_version_path(all, &all->v[newer->age]);
+    SCOPED_TEXT old_top = mounted_version_path(all, &all->v[older->age]);
+    SCOPED_TEXT new_top = mounted_version_path(all, &all->v[newer->age]);
     FTS *walk = fts_open((char *[]){old_top, NULL}, FTS_PHYSICAL | FTS_NOCHDIR | FTS_NOSTAT, NULL);
     for (const FTSENT *entry; walk && out->compared < h->compared_max && (entry = fts_read(walk));) {
         struct stat st;
         if (entry->fts_info == FTS_DP || entry->fts_info == FTS_DNR) continue;
-        char *other = str_printf("%s%s", new_top, entry->fts_path + strlen(old_top));
+        SCOPED_TEXT other = str_printf("%s%s", new_top, entry->fts_path + strlen(old_top));
         out->missing += lstat(other, &st) && errno == ENOENT;
         out->compared++;
-        free(other);
     }
     if (walk) fts_close(walk);
-    free(old_top);
-    free(new_top);
     return out->compared < h->compared_max;
 }
 
 static int find_unreadable(struct backup_history *h, const struct backup_version *version, struct backup_check *check)
 {
-    char *top = mounted_version_path(versions_of(h), &versions_of(h)->v[version->age]);
+    SCOPED_TEXT top = mounted_version_path(versions_of(h), &versions_of(h)->v[version->age]);
     FTS *walk = fts_open((char *[]){top, NULL}, FTS_PHYSICAL | FTS_NOCHDIR, NULL);
     int err = walk ? 0 : -errno;
     for (const FTSENT *entry; walk && (entry = fts_read(walk));) {
@@ -278,7 +267,6 @@ static int find_unreadable(struct backup_history *h, const struct backup_version
         if (check->report) check->report(check, slice_str(entry->fts_path + strlen(top) + (entry->fts_level > 0)));
     }
     if (walk) fts_close(walk);
-    free(top);
     return err;
 }
 

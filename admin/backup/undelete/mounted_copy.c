@@ -206,13 +206,11 @@ static void remember_link(struct copy *c, const struct entry *e)
     struct stat copy;
     if (e->st.st_nlink < 2 || strlen(e->path) >= PATH_MAX) return;
     if (fstatat(e->to_dir, e->to, &copy, AT_SYMLINK_NOFOLLOW) || copy.st_uid != geteuid()) return;
-    struct buf place = {0};
-    char *hidden = path_in_draft(e);
+    SCOPED_BUF place = {0};
+    SCOPED_TEXT hidden = path_in_draft(e);
     mounted__put_place(&place, copy.st_ino, hidden);
-    free(hidden);
     mounted__put_place(&place, copy.st_ino, e->path);
     omap_put(c->links, link_key(e), buf_slice(&place));
-    buf_free(&place);
 }
 
 static void note_copied(struct copy *c, const struct entry *e)
@@ -315,12 +313,10 @@ static int visit(struct copy *c, struct entry *e);
 
 static int visit_child(struct copy *c, const struct entry *parent, struct entry child, struct slice name)
 {
-    char *path = str_printf("%s/%.*s", parent->path, (int)name.n, (const char *)name.p);
+    SCOPED_TEXT path = str_printf("%s/%.*s", parent->path, (int)name.n, (const char *)name.p);
     child.path = path;
     child.from = child.to = strrchr(path, '/') + 1;
-    int err = visit(c, &child);
-    free(path);
-    return err;
+    return visit(c, &child);
 }
 
 static int visit_children(struct copy *c, const struct entry *e, struct listing *from, int to, bool is_new)
@@ -361,9 +357,8 @@ static void finish_draft(struct task *t, struct timespec atime)
         return;
     }
     if (t->err == -EEXIST || !mounted__draft_is_held(e->to_dir, e->to, t->to)) fail_as_loser(job, e->path);
-    char *path = path_in_draft(e);
+    SCOPED_TEXT path = path_in_draft(e);
     if (mounted__draft_abandon(e->to_dir, e->to, t->to)) backup__warn(job, DRAFT_ADVICE, path);
-    free(path);
 }
 
 /* After a failure of the job, some of the entries may be missing. */
@@ -514,10 +509,9 @@ static struct backup__guard enter_parents(struct copy *c, const char *path, bool
     const struct backup__guard none = {0};
     struct backup__guard last = none;
     for (const char *slash = path; slash; slash = strchr(slash + 1, '/')) {
-        char *dir = str_printf("%.*s/", (int)(slash - path), path);
+        SCOPED_TEXT dir = str_printf("%.*s/", (int)(slash - path), path);
         backup__merge_enter(&c->merge, is_past ? last : none, is_past ? none : last);
         last = mounted__guard_at(dir);
-        free(dir);
     }
     return last;
 }
@@ -525,7 +519,7 @@ static struct backup__guard enter_parents(struct copy *c, const char *path, bool
 static void visit_first(struct copy *c, const char *from, const char *to, const char *route, bool in_place)
 {
     const char *name = strrchr(to, '/') + 1;
-    char *parent = str_printf("%.*s", (int)(name - to), to);
+    SCOPED_TEXT parent = str_printf("%.*s", (int)(name - to), to);
     struct entry e = {.from_dir = AT_FDCWD, .from = from, .to = name, .path = to, .route = route};
     e.to_dir = open(parent, O_PATH | O_DIRECTORY | O_CLOEXEC);
     if (e.to_dir < 0) {
@@ -538,7 +532,6 @@ static void visit_first(struct copy *c, const char *from, const char *to, const 
         while (mounted__tasks_finish_one(c->tasks)) continue;
         close(e.to_dir);
     }
-    free(parent);
 }
 
 int mounted_undelete(struct backup_job *job, const struct mounted_versions *all, const struct mounted_version *version,
@@ -551,7 +544,7 @@ int mounted_undelete(struct backup_job *job, const struct mounted_versions *all,
                      .copying = omap_new(),
                      .tasks = mounted__tasks_new(),
                      .top = -1};
-    char *from = mounted_version_path(all, version), *to = str_printf("%s", target);
+    SCOPED_TEXT from = mounted_version_path(all, version), to = str_printf("%s", target);
     bool in_place = strcmp(target, all->current) == 0;
     size_t route = in_place ? route_length(to, min_u64(strlen(to), version->unchanged)) : 0;
     if (in_place) c.survivors = mounted__links_new(all, version);
@@ -567,7 +560,5 @@ int mounted_undelete(struct backup_job *job, const struct mounted_versions *all,
     omap_free(c.links);
     omap_free(c.copying);
     mounted__tasks_free(c.tasks);
-    free(from);
-    free(to);
     return job->err;
 }

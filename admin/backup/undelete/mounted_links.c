@@ -38,10 +38,9 @@ static void try_path(struct mounted__links *l, uint64_t ino, const char *past_pa
     if (past >= 0) close(past);
     if (present >= 0) close(present);
     if (!number) return;
-    struct buf where = {0};
+    SCOPED_BUF where = {0};
     mounted__put_place(&where, number, present_path);
     backup__survivors_add(&l->survivors, ino, buf_slice(&where));
-    buf_free(&where);
 }
 
 static FTS *start_walk(char *top)
@@ -57,10 +56,9 @@ static void visit(struct mounted__links *l, const FTSENT *e)
 {
     uint64_t ino = is_leaf(e) ? fs_untagged(e->fts_statp->st_ino) : 0;
     if (!backup__survivors_visit(&l->survivors, ino, ino ? e->fts_statp->st_nlink : 1)) return;
-    char *present = str_printf("%s%s", l->present, e->fts_path + strlen(l->past));
+    SCOPED_TEXT present = str_printf("%s%s", l->present, e->fts_path + strlen(l->past));
     omap_put(l->sources, slice_of(&ino, sizeof ino), slice_of(e->fts_path, min_u64(e->fts_pathlen, PATH_MAX - 1)));
     try_path(l, ino, e->fts_path, present);
-    free(present);
 }
 
 static bool walk(struct backup__survivors *s, unsigned up)
@@ -92,9 +90,8 @@ static void find_renamed(struct mounted__links *l)
         uint64_t ino = is_leaf(e) ? e->fts_statp->st_ino : 0;
         if (!ino || !backup__survivors_accept_renamed(&l->survivors, ino, e->fts_statp->st_nlink)) continue;
         check(omap_get(l->sources, slice_of(&ino, sizeof ino), &source));
-        char *past = str_printf("%.*s", (int)source.n, (const char *)source.p);
+        SCOPED_TEXT past = str_printf("%.*s", (int)source.n, (const char *)source.p);
         try_path(l, ino, past, e->fts_path);
-        free(past);
     }
     if (tree) fts_close(tree);
 }

@@ -107,10 +107,7 @@ static void note_obstacle(struct planner *p, struct slice path, const char *reme
 {
     if (p->remedy) return;
     p->remedy = remedy;
-    put_u8(&p->obstacle, '/');
-    put_bytes(&p->obstacle, buf_slice(p->top));
-    if (p->top->n && path.n) put_u8(&p->obstacle, '/');
-    put_bytes(&p->obstacle, path);
+    backup__put_absolute(&p->obstacle, buf_slice(p->top), path);
 }
 
 static const struct ancestor *parent_of(const struct planner *p)
@@ -231,11 +228,10 @@ static struct omap *find_marked(struct backup_job *job, struct slice path)
 {
     struct omap *inos = omap_new();
     struct kv_kept_file file;
-    struct buf list = {0};
+    SCOPED_BUF list = {0};
     backup__list_kept_pages(job, path, &list);
     for (struct reader in = reader_of(buf_slice(&list)); kv_kept_file_next(&in, &file);)
         omap_put(inos, slice_of(&file.ino, sizeof file.ino), slice_str(""));
-    buf_free(&list);
     return inos;
 }
 
@@ -263,8 +259,7 @@ int backup__plan_make(struct backup__plan *plan, struct backup_job *job, const s
     p.marked = find_marked(job, buf_slice(path));
     p.tags[0] = fs_snapshot_tag(job->snapshot->id);
     p.tags[1] = present ? fs_snapshot_tag(present->id) : 0;
-    backup__tree_open(job, job->snapshot, &trees[0]);
-    backup__tree_follow(job, &trees[0]);
+    trees[0] = backup__tree_followed(job, job->snapshot);
     int err = backup__tree_open(job, present, &trees[1]);
     if (!present) trees[1].handle |= KV_SCAN_ANY_TYPE;
     trees[1].optional = true;

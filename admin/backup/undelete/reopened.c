@@ -76,12 +76,7 @@ static bool is_top(const struct object *object) { return !object->above || !obje
 
 static void read_acl(struct backup_job *job, const struct fs_attr *attr, struct buf *out)
 {
-    struct backup__request request = {0};
-    if (!attr->has_xattr || job->err) return;
-    backup__start(job, &request,
-                  &(struct kv_op){.code = KV_GETXATTR, .ino = attr->ino, .name = slice_str(FS_XATTR_ACL_ACCESS)});
-    if (backup__finish(job, &request) >= 0) put_bytes(out, request.reply.data);
-    buf_free(&request.data);
+    if (attr->has_xattr) backup__get_xattr(job, attr->ino, FS_XATTR_ACL_ACCESS, out);
 }
 
 /* ---- users who may exist ---- */
@@ -153,7 +148,7 @@ static void finish_question(struct search *s, struct query *q)
 {
     if (!q->object) return;
     const int err = backup__finish(s->job, &q->request);
-    struct buf path = backup__joined(buf_slice(&s->from), buf_slice(&q->object->path));
+    SCOPED_BUF path = backup__joined(buf_slice(&s->from), buf_slice(&q->object->path));
     if (err < 0)
         backup_fail(s->job, err, "cannot check the permissions of '/%.400s': %s", backup__text(&path), err_text(err));
     else if (q->request.reply.off)
@@ -161,7 +156,6 @@ static void finish_question(struct search *s, struct query *q)
                     "'/%.400s' has been closed to some users since the snapshot, and the copy would open it to them "
                     "again, so nothing has been copied. Make the copy in a directory from `mkdir -m 700`",
                     backup__text(&path));
-    buf_free(&path);
     release(q->object);
     q->object = NULL;
 }
@@ -185,7 +179,7 @@ static void list_entries(const struct search *s, const struct object *object, st
 static bool ask_questions(struct search *s, struct object *object, const struct fs_attr *present)
 {
     bool is_open = false;
-    struct buf known = {0}, all = {0}, acl = {0}, accounts = {0};
+    SCOPED_BUF known = {0}, all = {0}, acl = {0}, accounts = {0};
     add_accounts_of(&known, object);
     put_bytes(&all, buf_slice(&known));
     put_u64(&all, fs_user(FS_ANY_USER));
@@ -211,10 +205,6 @@ static bool ask_questions(struct search *s, struct object *object, const struct 
                                       .name = buf_slice(&q->entries),
                                       .data = buf_slice(&q->accounts)});
     }
-    buf_free(&known);
-    buf_free(&all);
-    buf_free(&acl);
-    buf_free(&accounts);
     return is_open;
 }
 
@@ -272,9 +262,8 @@ static uint64_t find_parent(struct search *s)
     struct fs_attr attr;
     struct slice above = buf_slice(&s->from);
     kv_path_last(&above);
-    struct buf path = backup__joined(above, slice_str(""));
+    SCOPED_BUF path = backup__joined(above, slice_str(""));
     backup_find(s->job, s->job->snapshot, backup__text(&path), &attr, NULL);
-    buf_free(&path);
     return attr.ino;
 }
 
@@ -298,14 +287,11 @@ static struct object *enter_member(struct object *at, const struct backup__membe
 static void walk(struct search *s, struct slice target)
 {
     struct backup__scan scan;
-    struct backup__tree tree;
     struct object *at = enter_target(s->job, target);
     struct fs_attr present;
     s->parent = find_parent(s);
     backup_find(s->job, NULL, backup__text(&s->from), &present, NULL);
-    backup__tree_open(s->job, s->job->snapshot, &tree);
-    backup__tree_follow(s->job, &tree);
-    backup__scan_open(&scan, s->job, tree, &s->from);
+    backup__scan_open(&scan, s->job, backup__tree_followed(s->job, s->job->snapshot), &s->from);
     while (backup__scan_next(&scan)) {
         at = enter_member(at, &scan.member);
         if (S_ISLNK(at->attr.mode)) continue;
@@ -320,7 +306,7 @@ static void walk(struct search *s, struct slice target)
 
 int backup__check_reopened(struct backup_job *job, const char *from, const char *to)
 {
-    struct buf target = {0};
+    SCOPED_BUF target = {0};
     struct search *s = xcalloc(1, sizeof *s);
     s->job = job;
     s->tag = fs_snapshot_tag(job->snapshot->id);
@@ -330,7 +316,6 @@ int backup__check_reopened(struct backup_job *job, const char *from, const char 
     drain(s, &s->lookups, finish_lookup);
     drain(s, &s->questions, finish_question);
     buf_free(&s->from);
-    buf_free(&target);
     free(s);
     return job->err;
 }

@@ -20,13 +20,10 @@ enum { SPACE_WAITS = 30, SPACE_WAIT_MS = 1000 };
 /* A file is replaced in one step if its volume can hold the old and the new files together. */
 static bool has_space_for_both(struct replacement *r, uint64_t dir)
 {
-    struct backup__request request = {0};
     struct kv_statfs space = {0};
     const struct fs_amount *needed = &r->plan->needed;
-    backup__start(r->copier.job, &request, &(struct kv_op){.code = KV_VOLUME_STATFS, .ino = dir});
-    bool known = backup__finish(r->copier.job, &request) >= 0 && kv_statfs_decode(request.reply.data, &space) == 0;
-    buf_free(&request.data);
-    return known && (!space.limit.bytes || space.used.bytes + needed->bytes <= space.limit.bytes) &&
+    return !backup__statfs(r->copier.job, dir, &space) &&
+           (!space.limit.bytes || space.used.bytes + needed->bytes <= space.limit.bytes) &&
            (!space.limit.files || space.used.files + needed->files <= space.limit.files);
 }
 
@@ -41,7 +38,7 @@ static bool fits_quota(const struct fs_account *a, struct fs_amount added, struc
 static struct omap *find_cramped_owners(struct replacement *r)
 {
     struct omap *cramped = omap_new();
-    struct buf entries = {0};
+    SCOPED_BUF entries = {0};
     struct kv_quota entry;
     bool fits = true;
     backup__quotas_list(r->copier.job, &entries);
@@ -53,7 +50,6 @@ static struct omap *find_cramped_owners(struct replacement *r)
         fits &= fits_quota(&entry.account, sum.added, sum.freed);
         if (!fits_quota(&entry.account, sum.added, (struct fs_amount){0})) omap_put(cramped, id, slice_str(""));
     }
-    buf_free(&entries);
     if (fits) return cramped;
     omap_free(cramped);
     return omap_new();
@@ -71,11 +67,8 @@ static bool has_owner_in(const struct omap *accounts, const struct backup__step 
 static void remove_path(struct replacement *r, const struct backup__step *step, uint64_t parent)
 {
     struct backup__copier *c = &r->copier;
-    struct buf shown = {0};
-    put_u8(&shown, '/');
-    put_bytes(&shown, buf_slice(&c->to));
-    if (c->to.n && step->path.n) put_u8(&shown, '/');
-    put_bytes(&shown, buf_slice(&step->path));
+    SCOPED_BUF shown = {0};
+    backup__put_absolute(&shown, buf_slice(&c->to), buf_slice(&step->path));
     struct slice rest = buf_slice(&shown);
     struct backup__inode *dir = backup__inode_existing(&c->pipeline, parent, rest);
     struct slice name = kv_path_last(&rest);
@@ -84,7 +77,6 @@ static void remove_path(struct replacement *r, const struct backup__step *step, 
     else
         backup__file_remove(dir, name, buf_slice(&shown), &(struct backup__saved){step->ino, step->version});
     backup__inode_release(dir);
-    buf_free(&shown);
 }
 
 /* Any other step could free the space for a file's kept pages, and their write would stop the rollback. */
@@ -210,7 +202,7 @@ static void check_parent(struct backup_job *job, const char *path)
 int backup_replace_check(struct backup_job *job, const char *path, backup_diff_fn *report, void *ctx)
 {
     struct backup__plan plan = {0};
-    struct buf key = {0};
+    SCOPED_BUF key = {0};
     job->action = "restore";
     if (backup__path_argument(job, path, &key) == 0 && backup__volumes_exclude(job, buf_slice(&key)))
         backup_fail(job, -EPERM,
@@ -223,7 +215,6 @@ int backup_replace_check(struct backup_job *job, const char *path, backup_diff_f
         backup__copy_check_revivals(job, plan.tree, buf_slice(&key), creates_top(&plan), buf_slice(&plan.revived));
     job->progress.entries = plan.changes;
     backup__plan_free(&plan);
-    buf_free(&key);
     return job->err;
 }
 
@@ -242,12 +233,11 @@ static void list_present_files(struct backup_job *job, struct buf *key, struct b
 int backup_replace_files(struct backup_job *job, const char *path, struct buf *files)
 {
     struct backup__plan plan = {0};
-    struct buf key = {0};
+    SCOPED_BUF key = {0};
     if (backup__path_argument(job, path, &key) == 0 && !job->snapshot) list_present_files(job, &key, files);
     if (!job->err && job->snapshot) backup__plan_make(&plan, job, NULL, &key, true, NULL, NULL);
     put_bytes(files, buf_slice(&plan.files));
     backup__plan_free(&plan);
-    buf_free(&key);
     return job->err;
 }
 
@@ -288,9 +278,8 @@ int backup_replace(struct backup_job *job, const char *path)
 bool backup_replace_withdraw(struct backup_job *job, const char *path)
 {
     struct fs_attr before, now;
-    struct kv_reply reply;
     struct backup__plan plan = {0};
-    struct buf key = {0};
+    SCOPED_BUF key = {0};
     int was_absent = backup_find(job, job->since, path, &before, NULL),
         is_absent = backup_find(job, NULL, path, &now, NULL);
     if (was_absent || is_absent) return was_absent == -ENOENT && is_absent == -ENOENT;
@@ -299,8 +288,7 @@ bool backup_replace_withdraw(struct backup_job *job, const char *path)
                         !backup__plan_make(&plan, job, NULL, &key, false, NULL, NULL) && !plan.changes;
     if (is_unchanged && backup_unfinished(job, NULL, &now) && !backup_unfinished(job, job->since, &before))
         backup__call(job, &(struct kv_op){.code = KV_REMOVEXATTR, .ino = now.ino, .name = slice_str(UNFINISHED_XATTR)},
-                     &reply);
+                     NULL);
     backup__plan_free(&plan);
-    buf_free(&key);
     return is_unchanged;
 }

@@ -21,11 +21,10 @@ static bool get_row(const struct backup__survivors *s, uint64_t ino, struct tall
 
 static void put_row(struct backup__survivors *s, uint64_t ino, struct tally tally, struct slice survivor)
 {
-    struct buf row = {0};
+    SCOPED_BUF row = {0};
     buf_append(&row, &tally, sizeof tally);
     put_bytes(&row, survivor);
     omap_put(s->files, slice_of(&ino, sizeof ino), buf_slice(&row));
-    buf_free(&row);
 }
 
 bool backup__survivors_visit(struct backup__survivors *s, uint64_t ino, uint64_t names)

@@ -1,51 +1,44 @@
 /* versions.c - finds the versions of a path in the snapshots. */
 #include "admin/backup/scan.h"
 
-static int find_current(struct backup_job *job, struct slice path, struct backup__request *request,
-                        struct kv_scan_record *out)
+static int find_current(struct backup_job *job, struct slice path, struct buf *data, struct kv_scan_record *out)
 {
     struct kv_reply root;
     int err = backup__call(job, &(struct kv_op){.code = KV_GETATTR, .ino = FS_ROOT_INO}, &root);
     out->attr = root.attr;
     if (!err) err = backup__walk(job, path, KV_PATH_FIND, &out->attr);
     if (err || !S_ISLNK(out->attr.mode)) return err;
-    backup__start(job, request, &(struct kv_op){.code = KV_READLINK, .ino = out->attr.ino});
-    err = backup__finish(job, request);
-    out->value = request->reply.data;
+    err = backup__ask(job, &(struct kv_op){.code = KV_READLINK, .ino = out->attr.ino}, NULL, data);
+    out->value = buf_slice(data);
     return err;
 }
 
 static int find_in_snapshot(struct backup_job *job, const struct fs_snapshot *snapshot, struct slice path,
-                            struct backup__request *request, struct kv_scan_record *out)
+                            struct buf *data, struct kv_scan_record *out)
 {
-    struct backup__tree tree;
-    backup__tree_open(job, snapshot, &tree);
-    backup__tree_follow(job, &tree);
-    backup__start(job, request, &(struct kv_op){.code = KV_SNAPSHOT_SCAN, .off = tree.handle, .name = path});
-    int err = backup__finish(job, request);
-    struct reader in = reader_of(request->reply.data);
+    const struct kv_op op = {
+        .code = KV_SNAPSHOT_SCAN, .off = backup__tree_followed(job, snapshot).handle, .name = path};
+    const int err = backup__ask(job, &op, NULL, data);
+    struct reader in = reader_of(buf_slice(data));
     /* A confined identity is refused a snapshot that is older than its volume. */
-    if (err == -EACCES && find_current(job, path, request, out) != -EACCES) return -ENOENT;
+    if (err == -EACCES && find_current(job, path, data, out) != -EACCES) return -ENOENT;
     return err || kv_scan_record_next(&in, out) ? err : QE_FRAME;
 }
 
 int backup_find(struct backup_job *job, const struct fs_snapshot *snapshot, const char *path, struct fs_attr *out,
                 struct buf *link)
 {
-    struct backup__request request = {0};
     struct kv_scan_record record = {0};
-    struct buf name = {0};
+    SCOPED_BUF name = {0}, data = {0};
     int err = backup__path_argument(job, path, &name);
     if (!err)
-        err = snapshot ? find_in_snapshot(job, snapshot, buf_slice(&name), &request, &record)
-                       : find_current(job, buf_slice(&name), &request, &record);
+        err = snapshot ? find_in_snapshot(job, snapshot, buf_slice(&name), &data, &record)
+                       : find_current(job, buf_slice(&name), &data, &record);
     *out = err ? (struct fs_attr){0} : record.attr;
     if (link && S_ISLNK(out->mode)) put_bytes(link, record.value);
     job->action = "find";
     if (err == -ENOTDIR || err == -ESTALE) err = -ENOENT;
     if (err && err != -ENOENT) backup__read_failed(job, err, &name);
-    buf_free(&request.data);
-    buf_free(&name);
     return err;
 }
 
@@ -80,7 +73,7 @@ void backup_find_names(struct backup_job *job, const struct fs_snapshot *snapsho
 {
     struct backup__tree tree;
     struct backup__scan scan;
-    struct buf root = {0}, path = {0};
+    SCOPED_BUF root = {0};
     const struct fs_attr *attr = &scan.member.attr;
     put_bytes(&root, volume_key);
     backup__tree_open(job, snapshot, &tree);
@@ -88,34 +81,24 @@ void backup_find_names(struct backup_job *job, const struct fs_snapshot *snapsho
     while (omap_count(inodes) && backup__scan_next(&scan)) {
         if (!S_ISREG(attr->mode) || !omap_get(inodes, slice_of(&attr->ino, sizeof attr->ino), &(struct slice){0}))
             continue;
-        buf_clear(&path);
-        put_bytes(&path, volume_key);
-        if (volume_key.n) put_u8(&path, '/');
-        put_bytes(&path, buf_slice(&scan.member.path));
+        SCOPED_BUF path = backup__joined(volume_key, buf_slice(&scan.member.path));
         report(ctx, attr->ino, backup__text(&path));
     }
     backup__scan_close(&scan);
-    buf_free(&root);
-    buf_free(&path);
 }
 
 int backup_list_volume_snapshots(struct backup_job *job, struct slice key, struct buf *reply)
 {
-    struct backup__request request = {0};
     if (backup__predates(job, LEVEL_0_13)) return job->err;
-    backup__start(job, &request, &(struct kv_op){.code = KV_VSNAP_LIST, .name = key});
-    int err = backup__finish(job, &request);
+    const int err = backup__ask(job, &(struct kv_op){.code = KV_VSNAP_LIST, .name = key}, NULL, reply);
     if (err) backup_fail(job, err, "cannot list the snapshots of a volume: %s", err_text(err));
-    if (!err) put_bytes(reply, request.reply.data);
-    buf_free(&request.data);
     return job->err;
 }
 
 int backup_hold(struct backup_job *job, const struct fs_snapshot *snapshot)
 {
-    struct kv_reply reply;
     const struct kv_op hold = kv_op_snapshot_hold(snapshot->id);
-    int err = backup__call(job, &hold, &reply);
+    int err = backup__call(job, &hold, NULL);
     if (err)
         backup_fail(job, err, "cannot use the snapshot '%.*s': %s", (int)snapshot->name.n,
                     (const char *)snapshot->name.p, err == -ESTALE ? "it has just been deleted" : err_text(err));

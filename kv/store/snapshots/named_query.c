@@ -121,7 +121,8 @@ static int query_list(const struct fs *fs, const struct kv_op *op, struct kv__re
         return 0;
     }
     const uint64_t ino = fs_untagged(op->ino & ~KV_LIST_OWN);
-    const bool only_own = op->ino & KV_LIST_OWN, has_own = only_own && ino && fs_volume_snapshot_next(fs, ino, 0, &snapshot);
+    const bool only_own = op->ino & KV_LIST_OWN,
+               has_own = only_own && ino && fs_volume_snapshot_next(fs, ino, 0, &snapshot);
     const bool exists = fs_getattr(fs, ino, &dir) == 0 && S_ISDIR(dir.mode);
     /* A standby keeps the snapshots of a deleted volume. */
     if (!exists && !(has_own && directory_in(fs, &snapshot, ino, &dir))) return -ESTALE;

@@ -1,8 +1,8 @@
 /* standby_root.c - presents the root of a standby as the directory of its snapshots, with the link `latest`.
  *
  * The current tree is inconsistent during a transfer, so no query reaches it. A standby grants no leases, and a mount
- * therefore shows the real root as soon as the cluster is promoted. For the same reason, the snapshots of a volume appear
- * in its root within each snapshot of the cluster. */
+ * therefore shows the real root as soon as the cluster is promoted. For the same reason, the snapshots of a volume
+ * appear in its root within each snapshot of the cluster. */
 #include <sys/stat.h>
 
 #include "base/format.h"

@@ -289,7 +289,8 @@ static void a_dry_run_of_a_volume_counts_only_what_nothing_else_keeps(void **sta
     assert_int_equal(dry_run(w, S(""), volume.ino).freed, 0);
     assert_int_equal(dry_run(w, slice_of(&snapshot, sizeof snapshot), volume.ino).freed, sizeof data);
 
-    for (uint64_t i = 0; i < PIECES; i++) assert_int_equal(world_write(w, files[2], 2 * i * sizeof data, data, sizeof data), 0);
+    for (uint64_t i = 0; i < PIECES; i++)
+        assert_int_equal(world_write(w, files[2], 2 * i * sizeof data, data, sizeof data), 0);
     assert_int_equal(fs_copy_range(&w->fs, &w->ctx, files[2], 0, files[3], 0, sizeof data, NULL), sizeof data);
     assert_int_equal(fs_fallocate(&w->fs, &w->ctx, files[3], 0, MIB, MIB, NULL), 0);
     assert_int_equal(dry_run(w, S(""), volume.ino).freed, PIECES * sizeof data + MIB);
