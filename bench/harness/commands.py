@@ -1,6 +1,7 @@
 """Counts the work of the administrative commands at two sizes, from a member and over a slow link.
 
-With the system `old-tls`, it also compares each command with the previous release."""
+With the system `old-tls`, it also compares each command with the previous release, by the sum of its runs.
+A command takes longer if it first tries a follower, so `--rounds` keeps the fastest of several runs."""
 import argparse
 import contextlib
 import dataclasses
@@ -67,6 +68,8 @@ ROWS = {
     "transfer": "$Q transfer $((H == 2 ? 2 : 1))",
 }
 SETUP = ("volume-import", "volume-create", "kv-put", "snapshot-create", "compression", "rewrite")
+NOT_REPEATABLE = ("volume-import", "quota-import", "volume-create", "volume-delete", "snapshot-create",
+                  "snapshot-delete", "rewrite", "transfer")
 HOLD_LOCKS = """import fcntl, signal, sys
 files = [open(f"{sys.argv[1]}/lock{n}", "w") for n in range(int(sys.argv[2]))]
 for file in files:
@@ -109,7 +112,9 @@ def measure(args: argparse.Namespace, root: Path, settings: Settings) -> Iterato
                 fill(system, size)
                 for (row, host), counts in results[name].items():
                     if row in args.rows or row in SETUP:
-                        counts.append(count(system, f"H={host} N={size}; {ROWS[row]}", host))
+                        rounds = args.rounds if args.rounds and row in args.rows and row not in NOT_REPEATABLE else 1
+                        runs = [count(system, f"H={host} N={size}; {ROWS[row]}", host) for _ in range(rounds)]
+                        counts.append(min(runs, key=lambda each: each.ms))
                         print(f"{name:7} {size:4} {row:20} host {host} {counts[-1]}", file=sys.stderr)
 
     def cell(row: str, host: int, field: str) -> str:

@@ -4,7 +4,6 @@ import io
 import json
 import os
 import random
-import statistics
 import tarfile
 import time
 from collections.abc import Iterable
@@ -66,9 +65,9 @@ def count(system: System, script: str, host: int) -> Counts:
 
 
 def against_baseline(new: dict[str, list[Counts]], old: dict[str, list[Counts]]) -> str:
-    """Compares the medians of the rows that both builds have run."""
+    """Compares the sums of the rows that both builds have run."""
     def row(title: str) -> list[str]:
-        pairs = [[statistics.median(getattr(counts, field) for counts in rows[title]) for rows in (new, old)]
+        pairs = [[sum(getattr(counts, field) for counts in rows[title]) for rows in (new, old)]
                  for field in ("ms", "processor_ms", "commits", "queries")]
         return [title, *(f"{ours:,.0f} / {theirs:,.0f}" for ours, theirs in pairs),
                 f"{pairs[0][1] / max(pairs[0][0], 1):.2f}x"]
