@@ -49,7 +49,6 @@ static void report_member(const struct comparison *c, enum backup_difference kin
 static void compare(void *ctx, struct backup__pair *pair)
 {
     const struct backup__member *older = pair->older, *newer = pair->newer;
-    pair->skips_newer = false;
     if (!older)
         report_member(ctx, BACKUP_ADDED, newer);
     else if (!newer)
@@ -66,7 +65,7 @@ static void scan_below(struct comparison *c, enum backup_difference kind, struct
     SCOPED_BUF path = backup__joined(buf_slice(&c->start), below);
     c->scanned = below;
     if (kind != BACKUP_CHANGED) trees[kind == BACKUP_REMOVED].picks = &nothing;
-    backup__scan_both(c->job, trees, &path, compare, c);
+    backup__scan_both(c->job, trees, SPARES_OLDER, &path, compare, c);
 }
 
 /* ---- using the history ---- */

@@ -102,7 +102,6 @@ static void compare(void *ctx, struct backup__pair *pair)
     struct backup__increment *plan = ctx;
     bool directories = keeps_directory(plan, older, newer);
     pair->skips_older &= directories && !plan->replacing;
-    pair->skips_newer = false;
     /* A new limit does not change the volume's directory. */
     if (newer && backup__member_is_volume(newer)) add_with_parents(plan, buf_slice(&newer->path));
     if (older && newer && backup__unchanged(&older->attr, &newer->attr) && !has_number(plan->linked, newer->attr.ino))
@@ -120,9 +119,9 @@ int backup__increment_plan(struct backup__increment *plan, struct backup_job *jo
     *plan = (struct backup__increment){.paths = omap_new(), .linked = omap_new()};
     backup__paths_add(plan->paths, slice_str(""));
     /* The first pass may have passed other names of a file before it found the new one. */
-    if (backup__scan_both(job, trees, dir, compare, plan) == 0 && omap_count(plan->linked)) {
+    if (backup__scan_both(job, trees, SPARES_OLDER, dir, compare, plan) == 0 && omap_count(plan->linked)) {
         plan->removed.n = plan->bytes = 0;
-        backup__scan_both(job, trees, dir, compare, plan);
+        backup__scan_both(job, trees, SPARES_OLDER, dir, compare, plan);
     }
     backup__list_reverse(&plan->removed);
     return job->err;
@@ -149,7 +148,6 @@ static void note_older_path(void *ctx, struct backup__pair *pair)
 static void list_kept(void *ctx, struct backup__pair *pair)
 {
     const struct backup__member *older = pair->older, *newer = pair->newer;
-    pair->skips_newer = false;
     struct keeping *k = ctx;
     struct slice from;
     if (!newer || !has_number(k->damaged, newer->attr.ino)) return;
@@ -165,7 +163,7 @@ void backup__increment_keep(struct backup__increment *plan, struct backup_job *j
                             struct buf *dir, const struct omap *damaged)
 {
     struct keeping k = {.damaged = damaged, .paths = omap_new()};
-    if (backup__scan_both(job, trees, dir, note_older_path, &k) == 0) backup__scan_both(job, trees, dir, list_kept, &k);
+    if (backup__scan_both(job, trees, SPARES_OLDER, dir, note_older_path, &k) == 0) backup__scan_both(job, trees, SPARES_OLDER, dir, list_kept, &k);
     put_bytes(&k.list, buf_slice(&plan->removed));
     buf_free(&plan->removed);
     plan->removed = k.list;

@@ -265,7 +265,7 @@ static bool next_beyond(struct backup__scan *s, bool skips_entries)
     return found;
 }
 
-int backup__scan_both(struct backup_job *job, const struct backup__tree trees[2], struct buf *path,
+int backup__scan_both(struct backup_job *job, const struct backup__tree trees[2], enum backup__spared spared, struct buf *path,
                       backup__pair_fn *visit, void *ctx)
 {
     struct backup__scan older, newer;
@@ -279,8 +279,8 @@ int backup__scan_both(struct backup_job *job, const struct backup__tree trees[2]
         int order = !has_older ? 1 : !has_newer ? -1 : backup__compare_paths(&older.member.path, &newer.member.path);
         struct backup__pair pair = {.older = order <= 0 ? &older.member : NULL,
                                     .newer = order >= 0 ? &newer.member : NULL};
-        pair.skips_older = omits(&newer, pair.older, pair.newer);
-        pair.skips_newer = omits(&older, pair.newer, pair.older);
+        pair.skips_older = spared == SPARES_OLDER && omits(&newer, pair.older, pair.newer);
+        pair.skips_newer = spared == SPARES_NEWER && omits(&older, pair.newer, pair.older);
         visit(ctx, &pair);
         check((pair.older || !pair.skips_older) && (pair.newer || !pair.skips_newer));
         if (order <= 0) has_older = next_beyond(&older, pair.skips_older);

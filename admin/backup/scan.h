@@ -72,16 +72,18 @@ int backup__compare_paths(const struct buf *a, const struct buf *b);
 /* One path of two trees. */
 struct backup__pair {
     struct backup__member *older, *newer; /* NULL if that tree lacks the path */
-    /* That side is the root of a volume whose files the other tree omits, under whatever path. The walk then skips the
-     * entries below it on that side. The visitor may change these two. */
+    /* The walk skips the entries below the path on that side. The visitor may change these two. */
     bool skips_older, skips_newer;
 };
 /* Returns whether the tree omits the files of the volume whose root is that member of another tree. */
 bool backup__tree_omits(struct backup_job *job, struct backup__tree tree, const struct backup__member *member);
+/* The side on which a walk proposes to skip each volume whose files the other tree omits, under whatever path. That
+ * costs a query for each volume that only this side has. */
+enum backup__spared { SPARES_OLDER, SPARES_NEWER };
 /* Calls `visit` for each path of either tree, in the order of a scan. Unless they are restricted, at least one of the
  * trees must have `path`. */
 typedef void backup__pair_fn(void *ctx, struct backup__pair *pair);
-int backup__scan_both(struct backup_job *job, const struct backup__tree trees[2], struct buf *path,
+int backup__scan_both(struct backup_job *job, const struct backup__tree trees[2], enum backup__spared spared, struct buf *path,
                       backup__pair_fn *visit, void *ctx);
 /* Returns whether an object has neither been replaced nor changed. */
 bool backup__unchanged(const struct fs_attr *older, const struct fs_attr *newer);

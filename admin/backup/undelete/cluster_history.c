@@ -68,9 +68,9 @@ static size_t find_interrupted(struct backup_history *history, const char *targe
     return id ? age : min_u64(read_mark_of_user(h, 0, &dir), history->count);
 }
 
+/* It also tells that an older snapshot has the files of an omitted volume. */
 static void count_pair(void *ctx, struct backup__pair *pair)
 {
-    pair->skips_older = false; /* It tells that an older snapshot has the files of an omitted volume. */
     struct backup_count *count = ctx;
     count->compared++;
     count->missing += !pair->newer;
@@ -100,7 +100,7 @@ static bool compare_versions(struct backup_history *history, const struct backup
     job->action = "compare";
     backup__path_argument(job, h->path, &key);
     backup__select_changes(job, trees, &key, &selector, &picks);
-    if (!job->err) backup__scan_both(job, trees, &key, count_pair, out);
+    if (!job->err) backup__scan_both(job, trees, SPARES_NEWER, &key, count_pair, out);
     backup__picks_free(&picks);
     int err = job->err;
     if (err) out->missing = 0;

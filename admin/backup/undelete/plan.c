@@ -209,7 +209,7 @@ static void visit(void *ctx, struct backup__pair *pair)
         pair->skips_older = pair->skips_newer = true;
         return;
     }
-    pair->skips_older = pair->skips_newer = false;
+    pair->skips_newer = false;
     if (shown->role == PICK_CHANGE && plan_path(p, wanted, present)) {
         enum backup_difference kind = !present ? BACKUP_ADDED : wanted ? BACKUP_CHANGED : BACKUP_REMOVED;
         p->plan->changes++;
@@ -268,7 +268,7 @@ int backup__plan_make(struct backup__plan *plan, struct backup_job *job, const s
     if (err)
         backup__read_failed(job, err, path);
     else
-        backup__scan_both(job, trees, path, visit, &p);
+        backup__scan_both(job, trees, SPARES_NEWER, path, visit, &p);
     if (p.remedy) backup_fail(job, -EPERM, PATH_FORMAT " %s", backup__text(&p.obstacle), p.remedy);
     plan->steps = (struct backup__step *)p.steps.p;
     plan->count = p.steps.n / sizeof *plan->steps;

@@ -36,6 +36,7 @@ static struct {
     struct kv_call late_write;
     struct backup_job *rival; /* restores /above/t to /above/copy while another job waits, */
     unsigned waits_left;      /* after so many waits */
+    unsigned calls;
     int archive;              /* the one being written */
     char aside[sizeof "kept-volume-0123456789abcdef"];
 } rig;
@@ -86,6 +87,7 @@ void __wrap_kv_call_patiently(struct kv_client *c, struct kv_call *call, uint64_
         rig.victim = NULL;
         kv_call(c, &rig.late_write);
     }
+    rig.calls++;
     __real_kv_call_patiently(c, call, silence_ms);
     if (rig.job && kv_is_change(call->op.code) && rig.changes_left && --rig.changes_left == 0)
         backup_fail(rig.job, -EINTR, "killed");
@@ -1024,6 +1026,28 @@ static void a_restore_into_a_part_leaves_the_mark_of_another(void **state)
     end_world();
 }
 
+static void count_difference(void *count, enum backup_difference kind, struct slice path, const struct fs_attr *attr)
+{
+    ++*(unsigned *)count;
+}
+
+static void a_diff_asks_nothing_about_each_new_volume(void **state)
+{
+    enum { VOLUMES = 20 };
+    const struct fs_snapshot older = start_world(1);
+    const uint64_t dir = make(FS_ROOT_INO, "new", S_IFDIR | 0755);
+    unsigned added = 0;
+    for (unsigned i = 0; i < VOLUMES; i++)
+        change(kv_op_volume_create(dir, slice_of(&(char){(char)('a' + i)}, 1), &(struct fs_volume){0}, 0, 0));
+    const struct fs_snapshot newer = take_snapshot();
+    struct backup_job job = job_for(&newer, &older);
+    rig.calls = 0;
+    assert_int_equal(backup_diff(&job, "/", count_difference, &added), 0);
+    assert_int_equal(added, VOLUMES + 1);
+    assert_in_range(rig.calls, 1, VOLUMES / 2);
+    end_world();
+}
+
 /* ---- drafts ---- */
 
 static void undelete_discards_no_directory_that_only_has_the_name_of_a_draft(void **state)
@@ -1420,6 +1444,7 @@ int main(void)
         cmocka_unit_test(undelete_fills_no_directory_of_another_owner),
         cmocka_unit_test(a_copy_reopens_no_file),
         cmocka_unit_test(an_archive_that_omits_a_volume_does_not_replace_it),
+        cmocka_unit_test(a_diff_asks_nothing_about_each_new_volume),
         cmocka_unit_test(undelete_discards_no_directory_that_only_has_the_name_of_a_draft),
         cmocka_unit_test(undelete_spares_a_draft_that_another_run_has_just_published),
         cmocka_unit_test(discarding_a_draft_does_not_make_a_refused_undelete_incomplete),
