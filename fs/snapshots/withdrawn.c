@@ -71,6 +71,8 @@ static bool find_present(const struct judge *j, uint64_t ino, struct fs_last_rig
 /* The kernel's verdict stands for such an inode. A mount does not know the groups of every caller. */
 static bool is_unchanged(const struct judge *j, const struct fs_last_rights *heir, const struct fs_attr *old)
 {
+    const uint64_t volume = j->access->only_volume;
+    if (volume && old && fs_volume_of(j->past, old->ino) != volume) return false;
     return j->trusts_past && old && heir->attr.mode == old->mode && heir->attr.uid == old->uid &&
            heir->attr.gid == old->gid && slice_eq(heir->acl, fs__acl_of(j->past, old));
 }

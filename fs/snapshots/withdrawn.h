@@ -30,6 +30,7 @@ struct fs_old_access {
      * as the caller knows them: each is a u64 directory and a text16. */
     struct slice entries;
     const struct fs *latest; /* stands for the present tree, unless it is NULL */
+    uint64_t only_volume;    /* If this is set, the kernel has checked only the part of the path in that volume. */
     /* If this is set, nothing is judged, and it gets each present inode that a verdict can depend on. */
     void (*visit)(void *ctx, uint64_t ino, bool is_directory);
     void *ctx;

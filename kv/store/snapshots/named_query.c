@@ -226,16 +226,18 @@ static int query_inode(const struct kv__store *st, const struct fs *tree, const 
     return res->reply.status;
 }
 
-/* The current tree of a standby is inconsistent during a transfer, so its latest copy stands for the present. */
-static int query_withdrawn(const struct kv__store *st, const struct fs *past, uint32_t snapshot, const struct kv_op *op,
-                           struct kv__result *res)
+/* The current tree of a standby is inconsistent during a transfer, so its latest copy stands for the present. A
+ * volume's snapshot is reached there through any copy, in which other directories may lead to the volume. */
+static int query_withdrawn(const struct kv__store *st, const struct fs *past, const struct fs_snapshot *snapshot,
+                           const struct kv_op *op, struct kv__result *res)
 {
-    struct fs_old_access access = kv__old_access(op, snapshot);
+    struct fs_old_access access = kv__old_access(op, snapshot->id);
     struct fs_snapshot latest;
     struct fs_view view;
     if (st->site != KV_SITE_STANDBY) return fs_find_withdrawal(&st->fs, past, &access, &res->reply.off);
     if (!fs_snapshot_get(&st->fs, kv__site_state(st).base.id, &latest)) return 0;
     fs_view_open(&view, &st->fs, &latest, NULL);
+    access.only_volume = snapshot->volume;
     access.latest = &(struct fs){.map = view.map, .extended = true, .view = true};
     const int err = fs_find_withdrawal(&st->fs, past, &access, &res->reply.off);
     fs_view_close(&view);
@@ -297,13 +299,13 @@ static bool lacks_keys(const struct fs *fs, const struct fs *tree, uint32_t snap
 }
 
 /* Listings and lookups in an omitted volume fail with ENODATA, because programs would take its files for deleted. */
-static int query_tree(const struct kv__store *st, const struct fs *tree, uint32_t snapshot, const struct kv_op *op,
-                      struct kv__result *res)
+static int query_tree(const struct kv__store *st, const struct fs *tree, const struct fs_snapshot *snapshot,
+                      const struct kv_op *op, struct kv__result *res)
 {
     if (op->code == KV_WITHDRAWN) return query_withdrawn(st, tree, snapshot, op, res);
-    const bool is_omitted = fs_snapshot_omits(st->map, snapshot, fs_untagged(op->ino));
+    const bool is_omitted = fs_snapshot_omits(st->map, snapshot->id, fs_untagged(op->ino));
     if (op->code == KV_READDIR && is_omitted) return -ENODATA;
-    if (op->code == KV_LIST && lacks_keys(&st->fs, tree, snapshot, op->name)) return -ENODATA;
+    if (op->code == KV_LIST && lacks_keys(&st->fs, tree, snapshot->id, op->name)) return -ENODATA;
     const int err = scans_named(op) ? kv__tree_query(st, tree, op, res) : query_inode(st, tree, op, res);
     return op->code == KV_LOOKUP && is_omitted && err == -ENOENT ? -ENODATA : err;
 }
@@ -322,7 +324,7 @@ int kv__named_query(const struct kv__store *st, const struct kv_op *op, struct k
     fs_view_open(&view, &st->fs, &snapshot, st->fs.local.gaps);
     const struct fs tree = {.map = view.map, .extended = true, .view = true};
     const bool lists_above = op->code == KV_READDIR && snapshot.volume && !fs_volume_of(&tree, fs_untagged(op->ino));
-    int err = lists_above ? -EXDEV : query_tree(st, &tree, snapshot.id, op, res);
+    int err = lists_above ? -EXDEV : query_tree(st, &tree, &snapshot, op, res);
     fs_view_close(&view);
     if (!view.exhausted) return err;
     kv__query_blank(st, res);

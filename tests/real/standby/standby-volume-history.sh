@@ -9,7 +9,8 @@ site home init
 on home snapshot schedule --off
 on home volume create /db --no-scheduled-snapshots
 on home snapshot schedule --volume /db --daily 3
-mkdir home/mnt/plain
+mkdir home/mnt/{plain,closed}
+for volume in /moved /closed/inner; do on home volume create $volume; done
 echo orders | tee home/mnt/db/{table,secret}
 site vault init --standby "$(token home)"
 copy home vault
@@ -28,15 +29,35 @@ for dir in . plain "db/.snapshots/$name"; do refute test -e "$latest/$dir/.snaps
 [ "$(ls -A "$latest/db")" = $'secret\ntable' ]
 on vault backup -q --snapshot "$name" --path /db - | tar -xO table | grep -qx orders
 
+say "an older copy is no way around the directories that protect a volume now"
+chmod go= home/mnt/closed
+mv home/mnt/moved home/mnt/closed
+for volume in moved inner; do
+    echo wages >home/mnt/closed/$volume/file
+    on home snapshot schedule --volume /closed/$volume --daily 3
+done
+copy home vault
+only_root_reads_wages() {
+    for root in "$first"/{moved,closed/inner}; do
+        snapshot=$root/.snapshots/$(ls "$root/.snapshots")
+        grep -qx wages "$snapshot/file"
+        expect 1 "$1" as_user cat "$snapshot/file"
+        expect 2 "$1" as_user ls "$snapshot"
+    done
+}
+only_root_reads_wages "Permission denied"
+
 say "the manual's command"
 manual_example STANDBY "An old version from a volume" |
     sed "s|ssh vault \([^>]*\)/mnt/quorumfs|\1$V/mnt|; s|/mnt/quorumfs|$WORK/home/mnt|; s|daily-[^/]*|$name|" | bash -ex
 grep -qx orders home/mnt/db/table.restored
 
 say "they outlast the volume, but only for root"
-on home volume delete --recursive --yes /db
+for volume in /db /closed/{moved,inner}; do on home volume delete --recursive --yes $volume; done
+rmdir home/mnt/closed
 copy home vault
 refute test -e "$latest/db"
 [ "$(ls "$first/db/.snapshots")" = "$name" ]
 grep -qx orders "$first/db/.snapshots/$name/table"
 expect 1 "Stale file handle" as_user cat "$first/db/.snapshots/$name/secret"
+only_root_reads_wages "Stale file handle|Permission denied"

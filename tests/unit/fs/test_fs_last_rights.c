@@ -11,6 +11,7 @@
 #include <linux/posix_acl_xattr.h>
 
 #include "fs/accounts/account.h"
+#include "fs/accounts/volume.h"
 #include "fs/dirent.h"
 #include "fs/snapshots/delta.h"
 #include "fs/snapshots/history.h"
@@ -22,6 +23,7 @@ static struct fs source, standby;
 static uint32_t origin; /* the source's snapshot that the standby has last copied */
 static struct fs_ctx ctx;
 static const struct fs *latest; /* see struct fs_old_access */
+static uint64_t only_volume;    /* likewise */
 
 static void start(struct fs *fs)
 {
@@ -34,6 +36,7 @@ static int setup(void **state)
     start(&source);
     start(&standby);
     origin = FS_DELTA_EMPTY;
+    only_volume = 0;
     ctx = (struct fs_ctx){.now = 1, .uid = OWNER, .gid = OWNER};
     return 0;
 }
@@ -192,6 +195,7 @@ static int verdict(const struct fs *fs, uint32_t snapshot, uint32_t uid, const c
     const struct fs_old_access access = {.ino = at.ino,
                                          .snapshot = snapshot,
                                          .latest = latest,
+                                         .only_volume = only_volume,
                                          .root = FS_ROOT_INO,
                                          .rights = S_IROTH,
                                          .process = buf_slice(&process),
