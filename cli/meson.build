@@ -93,7 +93,6 @@ cli_sources = files(
   'volume/pod.c',
   'volume/provisioner.c',
   'volume/quota.c',
-  'volume/quota_print.c',
   'volume/settings_export.c',
   'volume/settings_import.c',
   'volume/volume.c',

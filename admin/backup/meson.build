@@ -19,7 +19,6 @@ backup_sources = files(
   'fetch.c',
   'increment.c',
   'job.c',
-  'kept.c',
   'marks.c',
   'omitted.c',
   'pipeline.c',

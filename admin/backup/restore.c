@@ -2,12 +2,12 @@
  *
  * Every file is created exclusively and then changed by inode number, and symlinks are never followed. A restore
  * therefore cannot leave its target, and it replaces only a file that an earlier member has created. */
+#include <inttypes.h>
 #include <stdlib.h>
 
 #include "admin/backup/compression.h"
 #include "admin/backup/demand.h"
 #include "admin/backup/increment.h"
-#include "admin/backup/kept.h"
 #include "admin/backup/pipeline.h"
 #include "admin/backup/preflight.h"
 #include "admin/backup/quotas.h"
@@ -36,7 +36,7 @@ struct restore {
     struct buf stack;               /* the struct directory from the target down to the current one */
     struct buf path;                /* of the current directory */
     struct buf data;                /* of the next write */
-    struct buf kept;                /* the struct backup__kept of the current increment */
+    struct buf kept;                /* the struct kept of the current increment */
     struct buf quotas;              /* those of the latest archive; see backup__quotas_collect() */
     uint64_t *directories, *leaves; /* two filters */
 };
@@ -216,6 +216,66 @@ static void remove_listed(struct restore *r, const char *entry, struct buf *path
 
 static const char *next_entry(const char *entry) { return entry + strlen(entry) + 1; }
 
+/* An increment leaves out a damaged file. Its older version takes that path, so that later increments find the tree that
+ * they expect. While the increment is applied, it has a temporary name in the deepest directory that has both paths. */
+struct kept {
+    struct buf older, newer; /* the paths */
+    uint64_t ino;            /* 0 unless it is held */
+    char temporary[40];
+};
+
+/* Returns the directory of the temporary name. */
+static struct slice kept_directory(const struct kept *file)
+{
+    struct slice common = buf_slice(&file->older), other = buf_slice(&file->newer);
+    kv_path_last(&common);
+    kv_path_last(&other);
+    while (!kv_path_contains(common, other)) kv_path_last(&common);
+    return common;
+}
+
+static void decline_kept(struct kept *file, struct backup_job *job)
+{
+    backup__warn(job,
+                 "an increment lacks a damaged file whose volume has changed; restore without it to get " PATH_FORMAT,
+                 backup__text(&file->older));
+}
+
+static int add_name(struct backup_job *job, struct fs_attr at, struct slice dir, struct slice name, uint64_t ino)
+{
+    int err = backup__walk(job, dir, KV_PATH_FIND, &at);
+    struct kv_op op = {.code = KV_LINK, .ino = ino, .ino2 = at.ino, .name = name};
+    return err ? err : backup__call(job, &op, NULL);
+}
+
+/* Gives the older version its temporary name, if an earlier archive had it. The paths are relative to `top`. */
+static void hold_file(struct kept *file, struct backup_job *job, struct fs_attr top)
+{
+    struct fs_attr older = top;
+    snprintf(file->temporary, sizeof file->temporary, ".quorumfs-kept-%016" PRIx64, io_random());
+    int err = backup__walk(job, buf_slice(&file->older), KV_PATH_FIND, &older);
+    if (!err) err = add_name(job, top, kept_directory(file), slice_str(file->temporary), older.ino);
+    if (!err)
+        file->ino = older.ino;
+    else if (err == -EXDEV)
+        decline_kept(file, job);
+    else if (err != -ENOENT)
+        backup__restore_failed(job, err, backup__text(&file->older));
+}
+
+static void place_file(struct kept *file, struct backup_job *job, struct fs_attr top)
+{
+    struct slice parent = buf_slice(&file->newer), name = kv_path_last(&parent);
+    int err = add_name(job, top, parent, name, file->ino);
+    if (!err)
+        backup__warn(job, "kept the older version of a damaged file that an increment lacks: %s",
+                     backup__text(&file->newer));
+    else if (err == -EXDEV)
+        decline_kept(file, job);
+    else
+        backup__restore_failed(job, err, backup__text(&file->newer));
+}
+
 /* Holds the files that the list keeps, and returns its first other entry. */
 static const char *hold_kept(struct restore *r, const char *entry, const char *end)
 {
@@ -223,13 +283,13 @@ static const char *hold_kept(struct restore *r, const char *entry, const char *e
         backup__removed_directories(slice_of(entry, entry[0] == KEPT_FROM ? (size_t)(end - entry) : 0));
     for (const char *as; !r->job->err && entry < end && entry[0] == KEPT_FROM && (as = next_entry(entry)) < end;
          entry = next_entry(as)) {
-        struct backup__kept file = {0};
+        struct kept file = {0};
         if (as[0] == KEPT_AS && kv_path_normalize(entry + 1, &file.older) && file.older.n &&
             kv_path_normalize(as + 1, &file.newer) && file.newer.n) {
-            if (backup__paths_have(removed, backup__kept_directory(&file)))
-                backup__kept_decline(&file, r->job);
+            if (backup__paths_have(removed, kept_directory(&file)))
+                decline_kept(&file, r->job);
             else
-                backup__kept_hold(&file, r->job, r->target);
+                hold_file(&file, r->job, r->target);
         } else {
             backup__source_damaged(r->reader->source, "its list of kept files is invalid");
         }
@@ -242,13 +302,13 @@ static const char *hold_kept(struct restore *r, const char *entry, const char *e
 /* The directories are entered so that they keep their times. */
 static void place_kept(struct restore *r)
 {
-    for (size_t at = 0; at < r->kept.n; at += sizeof(struct backup__kept)) {
-        struct backup__kept *file = (struct backup__kept *)(r->kept.p + at);
+    for (size_t at = 0; at < r->kept.n; at += sizeof(struct kept)) {
+        struct kept *file = (struct kept *)(r->kept.p + at);
         struct slice parent = buf_slice(&file->newer);
         if (file->ino) kv_path_last(&parent);
         if (file->ino && !enter(r, parent) && !backup__pipeline_drain(&r->pipeline))
-            backup__kept_place(file, r->job, r->target);
-        if (file->ino && !enter(r, backup__kept_directory(file)))
+            place_file(file, r->job, r->target);
+        if (file->ino && !enter(r, kept_directory(file)))
             backup__inode_change(current(r)->inode,
                                  &(struct kv_op){.code = KV_UNLINK, .name = slice_str(file->temporary)});
         buf_free(&file->older);
