@@ -283,6 +283,21 @@ static void test_a_new_private_directory_outlasts_itself(void **state)
     EXPECT_OPEN(first, "a/f");
 }
 
+static void test_a_directory_that_the_kernel_has_not_passed_protects_a_volume(void **state)
+{
+    struct fs_attr root;
+    make_dir("home", PRIVATE);
+    const uint64_t home = find(&source, "home").ino;
+    assert_int_equal(fs_volume_create(&source, &ctx, home, slice_str("db"), &(struct fs_volume){0}, &root), 0);
+    make_file("home/db/table", OPEN);
+    only_volume = root.ino;
+    const uint32_t snapshot = copy();
+    EXPECT(snapshot, STRANGER, "home/db/table", 0);
+    EXPECT(snapshot, OWNER, "home/db/table", 1);
+    set_mode("home", OPEN);
+    EXPECT_OPEN(snapshot, "home/db/table");
+}
+
 static void test_a_namesake_outlasts_itself(void **state)
 {
     const uint32_t first = copy_of_small_tree();
@@ -585,6 +600,7 @@ int main(void)
         TEST(acls_outlast_files_and_directories),
         TEST(a_file_that_a_mount_may_have_open_stays_closed),
         TEST(a_new_private_directory_outlasts_itself),
+        TEST(a_directory_that_the_kernel_has_not_passed_protects_a_volume),
         TEST(a_namesake_outlasts_itself),
         TEST(a_file_that_returns_to_its_name_is_open_again),
         TEST(a_namesake_in_a_restored_directory_outlasts_itself),
