@@ -163,7 +163,8 @@ void backup__increment_keep(struct backup__increment *plan, struct backup_job *j
                             struct buf *dir, const struct omap *damaged)
 {
     struct keeping k = {.damaged = damaged, .paths = omap_new()};
-    if (backup__scan_both(job, trees, SPARES_OLDER, dir, note_older_path, &k) == 0) backup__scan_both(job, trees, SPARES_OLDER, dir, list_kept, &k);
+    if (backup__scan_both(job, trees, SPARES_OLDER, dir, note_older_path, &k) == 0)
+        backup__scan_both(job, trees, SPARES_OLDER, dir, list_kept, &k);
     put_bytes(&k.list, buf_slice(&plan->removed));
     buf_free(&plan->removed);
     plan->removed = k.list;

@@ -216,8 +216,9 @@ static void remove_listed(struct restore *r, const char *entry, struct buf *path
 
 static const char *next_entry(const char *entry) { return entry + strlen(entry) + 1; }
 
-/* An increment leaves out a damaged file. Its older version takes that path, so that later increments find the tree that
- * they expect. While the increment is applied, it has a temporary name in the deepest directory that has both paths. */
+/* An increment leaves out a damaged file. Its older version takes that path, so that later increments find the tree
+ * that they expect. While the increment is applied, it has a temporary name in the deepest directory that has both
+ * paths. */
 struct kept {
     struct buf older, newer; /* the paths */
     uint64_t ino;            /* 0 unless it is held */

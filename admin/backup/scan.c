@@ -265,8 +265,8 @@ static bool next_beyond(struct backup__scan *s, bool skips_entries)
     return found;
 }
 
-int backup__scan_both(struct backup_job *job, const struct backup__tree trees[2], enum backup__spared spared, struct buf *path,
-                      backup__pair_fn *visit, void *ctx)
+int backup__scan_both(struct backup_job *job, const struct backup__tree trees[2], enum backup__spared spared,
+                      struct buf *path, backup__pair_fn *visit, void *ctx)
 {
     struct backup__scan older, newer;
     backup__scan_open(&older, job, trees[0], path);

@@ -83,8 +83,8 @@ enum backup__spared { SPARES_OLDER, SPARES_NEWER };
 /* Calls `visit` for each path of either tree, in the order of a scan. Unless they are restricted, at least one of the
  * trees must have `path`. */
 typedef void backup__pair_fn(void *ctx, struct backup__pair *pair);
-int backup__scan_both(struct backup_job *job, const struct backup__tree trees[2], enum backup__spared spared, struct buf *path,
-                      backup__pair_fn *visit, void *ctx);
+int backup__scan_both(struct backup_job *job, const struct backup__tree trees[2], enum backup__spared spared,
+                      struct buf *path, backup__pair_fn *visit, void *ctx);
 /* Returns whether an object has neither been replaced nor changed. */
 bool backup__unchanged(const struct fs_attr *older, const struct fs_attr *newer);
 

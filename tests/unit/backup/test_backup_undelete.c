@@ -37,7 +37,7 @@ static struct {
     struct backup_job *rival; /* restores /above/t to /above/copy while another job waits, */
     unsigned waits_left;      /* after so many waits */
     unsigned calls;
-    int archive;              /* the one being written */
+    int archive; /* the one being written */
     char aside[sizeof "kept-volume-0123456789abcdef"];
 } rig;
 
