@@ -27,10 +27,10 @@ enum contender_units { CONTENDER_NO_UNITS, CONTENDER_STARTING, CONTENDER_RUNNING
 struct contender_machine {
     enum contender_mount mount;
     enum contender_units units;
-    const char *cause; /* of a failure of the units */
-    uint64_t restarts; /* by systemd, since the units were started */
-    bool
-        cannot_stay_frozen; /* The kernel cannot freeze the units, or something waits for their end, like a shutdown. */
+    const char *cause;       /* of a failure of the units */
+    uint64_t restarts;       /* by systemd, since the units were started */
+    bool is_deactivating;    /* systemd stops a unit of its own accord, as at the start of a shutdown. */
+    bool cannot_stay_frozen; /* The kernel cannot freeze the units, or something waits for their end. */
     bool must_exit;
 };
 

@@ -20,11 +20,12 @@ enum kv_machine_state {
     KV_MACHINE_PAUSED, /* Somebody has stopped a unit there. */
     KV_MACHINE_STOPPING,
     KV_MACHINE_REMOVED, /* This report deletes the machine, and with the last machine the record. */
+    KV_MACHINE_ADDING,  /* `service add` reports this before it stops the units of a new service. */
 };
 
 struct kv_service_machine {
     uint64_t id;      /* It is never 0, and survives a reboot. */
-    uint64_t session; /* of its last report; in a reply it is 0 once that session has ended */
+    uint64_t session; /* of its last report; in a reply it is 0 unless that is the session of a live contender */
     uint64_t holder;  /* the session of its mount while it is active, and otherwise 0 */
     enum kv_machine_state state;
     bool has_failed;           /* It has given up since the last order, and has not run the service since. */
@@ -36,6 +37,7 @@ struct kv_service {
     bool is_stopped;
     uint64_t preferred; /* The holder leaves for this machine. It is reset when any machine starts. */
     uint64_t orders;    /* counts them */
+    uint64_t founder;   /* the session that has created the record */
     struct slice name;
     unsigned count; /* 0 if the volume has no service */
     struct kv_service_machine machines[KV_SERVICE_MACHINES_MAX];
@@ -60,12 +62,16 @@ static inline bool kv_machine_is_active(const struct kv_service_machine *m) { re
 const struct kv_service_machine *kv_service_find(const struct kv_service *service, uint64_t id);
 /* Returns the machine whose mount has the volume and responds, or NULL. */
 const struct kv_service_machine *kv_service_runner(const struct kv_service *service);
+/* Returns whether a machine other than this one is active. The id may be 0. */
+bool kv_service_has_active(const struct kv_service *service, uint64_t except);
+/* Returns a machine on which `service add` has not finished, or NULL. */
+const struct kv_service_machine *kv_service_adder(const struct kv_service *service);
 /* Counts the machines whose contenders have a session. */
 unsigned kv_service_present(const struct kv_service *service);
 
 enum kv_service_state {
     KV_SERVICE_RUNNING,
-    KV_SERVICE_HELD, /* A mount that belongs to none of its machines has the volume, as one of release 0.13.0 may. */
+    KV_SERVICE_HELD, /* A mount that belongs to none of its machines has the volume. */
     KV_SERVICE_STARTING,
     KV_SERVICE_STOPPING,
     KV_SERVICE_STOPPED,
@@ -73,7 +79,8 @@ enum kv_service_state {
     KV_SERVICE_DOWN,
 };
 enum kv_service_state kv_service_state(const struct kv_service *service);
-/* Returns whether it should run and does not. */
+/* Returns whether it should run and does not. A foreign mount that is older than the record does not count, because an
+ * upgrade leaves a running service with such a mount of release 0.13.0. */
 bool kv_service_is_missing(const struct kv_service *service);
 
 #endif

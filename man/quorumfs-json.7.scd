@@ -176,7 +176,8 @@ is *running*, *starting*, *stopping*, *stopped*, *down*, *standby* or *held*. Th
 by an exclusive mount that is not part of the service.
 
 Each machine has *host*, *state* and *last\_reason*. Its state is *waiting*, *starting*, *running*, *stopping*,
-*paused* if one of its units was stopped, *failed* if it has given up, *silent* if it may be frozen, or *absent*.
+*paused* if one of its units was stopped, *failed* if it has given up, *silent* if it may be frozen, *adding* if
+*service add* has not finished there, or *absent*.
 
 ## locks
 

@@ -17,10 +17,12 @@ const char *service_state_name(enum kv_service_state state)
 
 const char *service_machine_state_name(const struct kv_service *service, const struct kv_service_machine *machine)
 {
-    static const char *const names[] = {
-        [KV_MACHINE_WAITING] = "waiting", [KV_MACHINE_STARTING] = "starting", [KV_MACHINE_RUNNING] = "running",
-        [KV_MACHINE_PAUSED] = "paused",   [KV_MACHINE_STOPPING] = "stopping", [KV_MACHINE_REMOVED] = "absent"};
-    if (!machine->session) return "absent";
+    static const char *const names[] = {[KV_MACHINE_WAITING] = "waiting",
+                                        [KV_MACHINE_STARTING] = "starting",
+                                        [KV_MACHINE_RUNNING] = "running",
+                                        [KV_MACHINE_PAUSED] = "paused",
+                                        [KV_MACHINE_STOPPING] = "stopping"};
+    if (!machine->session) return machine->state == KV_MACHINE_ADDING ? "adding" : "absent";
     if (kv_machine_is_active(machine) && machine != kv_service_runner(service)) return "silent";
     return machine->has_failed && !kv_machine_is_active(machine) ? "failed" : names[machine->state];
 }
@@ -37,7 +39,9 @@ static struct member_words words_of(struct slice text)
 char *service_explain(const struct kv_service *service)
 {
     const struct kv_service_machine *runner = kv_service_runner(service);
+    const struct kv_service_machine *adder = kv_service_present(service) ? NULL : kv_service_adder(service);
     struct buf text = {0};
+    if (adder) return str_printf("`quorumfs service add` has not finished on %s", words_of(adder->host).text);
     if (runner && runner->state == KV_MACHINE_PAUSED)
         return str_printf("one of its units was stopped on %s", words_of(runner->host).text);
     if (runner && !runner->has_failed)
@@ -103,12 +107,15 @@ bool services_check(struct problems *list, const struct status_volume *row, unsi
     struct kv_service service;
     if (!kv_service_decode(row->service, &service)) return false;
     const struct kv_service_machine *runner = kv_service_runner(&service);
+    const enum kv_service_state state = kv_service_state(&service);
     if (kv_service_is_missing(&service)) {
         char *cause = service_explain(&service);
         PROBLEM_ADD(list, SERVICE_DOWN, .kind = "volume", .name = row->exact_path, .detail = cause);
         free(cause);
-    } else if (kv_service_state(&service) == KV_SERVICE_RUNNING && kv_service_present(&service) < 2 &&
-               (members > 1 || service.count > 1)) {
+    } else if (state == KV_SERVICE_HELD && !service.is_stopped) {
+        PROBLEM_ADD(list, SERVICE_HELD, .kind = "volume", .name = row->exact_path,
+                    .detail = words_of(service.holder_name).text);
+    } else if (state == KV_SERVICE_RUNNING && kv_service_present(&service) < 2 && (members > 1 || service.count > 1)) {
         PROBLEM_ADD(list, SERVICE_ALONE, .kind = "volume", .name = row->exact_path,
                     .detail = words_of(runner->host).text);
     }

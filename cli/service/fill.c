@@ -6,6 +6,7 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include "admin/client/host/mount_table.h"
@@ -14,8 +15,8 @@
 #include "daemon/service/jobs.h"
 #include "util/file.h"
 #include "util/listing.h"
+#include "util/mounts.h"
 #include "util/subprocess.h"
-#include "util/text.h"
 
 enum { MARK_MODE = 0600, POLL_MS = 50 };
 
@@ -44,105 +45,131 @@ static int clear_but_mark(const char *directory)
     return err ? err : files.err;
 }
 
-/* A container may have another file with the same path. */
-static bool writes_below(int descriptors, const char *link, const char *directory)
-{
-    char path[PATH_MAX] = "";
-    struct stat opened, named;
-    if (readlinkat(descriptors, link, path, sizeof path - 1) < 0 || path[0] != '/') return false;
-    return kv_path_contains(slice_str(directory), slice_str(path)) &&
-           fstatat(descriptors, link, &opened, AT_SYMLINK_NOFOLLOW) == 0 && (opened.st_mode & S_IWUSR) &&
-           fstatat(descriptors, link, &opened, 0) == 0 && stat(path, &named) == 0 && opened.st_dev == named.st_dev &&
-           opened.st_ino == named.st_ino;
-}
+/* ---- the local files ---- */
 
-/* Whatever such a process writes after the copy would be hidden. */
-static int refuse_writers(const char *directory)
-{
-    LISTING(processes, "/proc");
-    for (pid_t pid; (pid = listing_next_number(&processes));) {
-        char path[sizeof "/proc/2147483647/fd"];
-        snprintf(path, sizeof path, "/proc/%u/fd", (unsigned)pid);
-        LISTING(files, path);
-        while (listing_next(&files))
-            if (writes_below(files.fd, files.name, directory))
-                return fail(EXIT_FAILED, "process %d still writes to a file in %s; stop it", (int)pid, directory);
-    }
-    return EXIT_OK;
-}
+/* Once the mount point is covered, only this leads to them. */
+struct local {
+    int fd;
+    char *path;
+};
 
 static FTS *walk_tree(const char *top)
 {
     return fts_open((char *[]){(char *)top, NULL}, FTS_PHYSICAL | FTS_NOCHDIR, NULL);
 }
 
-/* The result differs after any change to the tree. */
-static uint64_t fingerprint(const char *top)
+/* Adds the devices and inodes of a tree to a set. The result differs after any change to the tree. */
+static uint64_t survey(const char *top, struct omap *inodes)
 {
     FTS *walk = walk_tree(top);
     uint64_t sum = 0;
     for (const FTSENT *e; walk && (e = fts_read(walk));) {
         if (e->fts_info == FTS_NS || e->fts_info == FTS_ERR) continue;
         const struct stat *st = e->fts_statp;
+        const uint64_t key[] = {st->st_dev, st->st_ino};
+        omap_put(inodes, slice_of(key, sizeof key), slice_str(""));
         sum += hash64(st->st_ino + (uint64_t)st->st_size, &st->st_ctim, sizeof st->st_ctim);
     }
     if (walk) fts_close(walk);
     return sum;
 }
 
-static int refuse_changes(const char *directory, uint64_t before)
+/* A link in /proc is writable if its file is open for writing. Following it waits for no remote filesystem. */
+static bool gives_access(const struct omap *inodes, int directory, const char *path)
 {
-    const int code = refuse_writers(directory);
-    if (code || fingerprint(directory) == before) return code;
-    return fail(EXIT_FAILED, "a program has changed %s during the copy; stop it", directory);
+    struct statx st;
+    struct stat link;
+    if (statx(directory, path, AT_STATX_DONT_SYNC | AT_NO_AUTOMOUNT, STATX_INO | STATX_TYPE, &st) != 0) return false;
+    const uint64_t key[] = {makedev(st.stx_dev_major, st.stx_dev_minor), st.stx_ino};
+    if (!omap_get(inodes, slice_of(key, sizeof key), &(struct slice){0})) return false;
+    return S_ISDIR(st.stx_mode) ||
+           (fstatat(directory, path, &link, AT_SYMLINK_NOFOLLOW) == 0 && (link.st_mode & S_IWUSR));
 }
+
+static bool any_gives_access(const struct omap *inodes, int process, const char *links, int except)
+{
+    LISTING_AT(files, process, links, 0);
+    while (listing_next(&files))
+        if (atoi(files.name) != except && gives_access(inodes, files.fd, files.name)) return true;
+    return false;
+}
+
+/* A container may have been given a part of the tree, and a private mount namespace lacks the cover. */
+static bool sees_tree(const struct omap *inodes, int process, pid_t pid, const char *point)
+{
+    const int root = openat(process, "root", O_PATH | O_CLOEXEC);
+    if (root < 0) return false;
+    struct mounts table = mounts_read(pid);
+    bool sees = gives_access(inodes, root, point + 1);
+    for (const struct mounts_row *row = table.v; !sees && row < table.v + table.n; row++)
+        sees = !row->read_only && !row->is_quorumfs && gives_access(inodes, root, row->point + 1);
+    mounts_free(&table);
+    close(root);
+    return sees;
+}
+
+/* The cover stops every other process from opening a file. What one of these wrote later would be hidden. */
+static int refuse_writers(const struct omap *inodes, const char *point, const struct local *local)
+{
+    LISTING(processes, "/proc");
+    for (pid_t pid; (pid = listing_next_number(&processes));) {
+        LISTING_AT(process, processes.fd, processes.name, 0);
+        const int own = pid == getpid() ? local->fd : -1;
+        if (!process.err &&
+            (gives_access(inodes, process.fd, "cwd") || any_gives_access(inodes, process.fd, "fd", own) ||
+             any_gives_access(inodes, process.fd, "map_files", -1) || sees_tree(inodes, process.fd, pid, point)))
+            return fail(EXIT_FAILED,
+                        "process %d can still write to %s, through an open file, its working directory or a mount; "
+                        "stop it, or leave that directory",
+                        (int)pid, point);
+    }
+    return EXIT_OK;
+}
+
+/* ---- the copy ---- */
 
 /* The mark keeps the service from starting on half a copy, and lets a repeated command begin again. Other users must
  * not read the copy before cp has given it the mode of the original. */
-static int copy_marked(const struct fill *fill, const char *mount, const char *mark, const char *host)
+static int copy_marked(const struct fill *fill, const struct local *local, const char *mount, const char *mark)
 {
-    char *source = str_printf("%s/.", fill->point);
-    const char *const copy[] = {"cp", "--archive", "--", source, mount, NULL};
-    notice("copying %s into the volume %s", fill->point, fill->volume);
-    const int fd = open(mark, O_WRONLY | O_CREAT | O_CLOEXEC, MARK_MODE);
-    const bool is_marked = fd >= 0 && file_write_all(fd, host, strlen(host)) == 0 && file_sync(fd) == 0;
-    const uint64_t before = fingerprint(fill->point);
-    const bool is_copied = is_marked && chmod(mount, S_IRWXU) == 0 && clear_but_mark(mount) == 0 &&
+    const char *const copy[] = {"cp", "--archive", "--", local->path, mount, NULL};
+    struct omap *inodes = omap_new();
+    const uint64_t before = survey(local->path, inodes);
+    int code = refuse_writers(inodes, fill->point, local);
+    if (!code) notice("copying %s into the volume %s", fill->point, fill->volume);
+    const int fd = code ? -1 : open(mark, O_WRONLY | O_CREAT | O_CLOEXEC, MARK_MODE);
+    const bool is_copied = fd >= 0 && file_sync(fd) == 0 && chmod(mount, S_IRWXU) == 0 && clear_but_mark(mount) == 0 &&
                            subprocess_run(copy, NULL) == 0 && syncfs(fd) == 0;
-    const bool is_complete =
-        is_copied && !refuse_changes(fill->point, before) && unlink(mark) == 0 && file_sync_directory(mount) == 0;
+    if (is_copied) code = refuse_writers(inodes, fill->point, local);
+    if (is_copied && !code && survey(local->path, inodes) != before)
+        code = fail(EXIT_FAILED, "a program has changed %s during the copy; stop it", fill->point);
+    if (!code && (!is_copied || unlink(mark) != 0 || file_sync_directory(mount) != 0))
+        code = fail(EXIT_FAILED, "cannot copy %s into the volume", fill->point);
     if (fd >= 0) close(fd);
-    free(source);
-    return is_complete ? EXIT_OK : fail(EXIT_FAILED, "cannot copy %s into the volume", fill->point);
+    omap_free(inodes);
+    return code;
 }
 
-/* The mark names the machine that has the data, because another one would replace that with its own files. */
-static int copy_files(const struct fill *fill, const char *mount)
+static int copy_files(const struct fill *fill, const struct local *local, const char *mount)
 {
-    char host[HOST_NAME_MAX + 1] = "";
-    char *mark = str_printf("%s/" SERVICE_FILLING_MARK, mount), *copier = file_first_line(mark);
+    char *mark = str_printf("%s/" SERVICE_FILLING_MARK, mount);
     int code = EXIT_OK;
-    gethostname(host, HOST_NAME_MAX);
-    if (copier && copier[0] && strcmp(copier, host) != 0) {
-        code = fail(EXIT_FAILED,
-                    "%s has not finished copying its files; first repeat the command there, or delete everything in "
-                    "the volume %s to use the files of this machine",
-                    text_show(slice_str(copier)).text, fill->volume);
-    } else if (access(mark, F_OK) == 0 || !has_files(mount)) {
-        code = refuse_writers(fill->point);
-        if (!code) code = copy_marked(fill, mount, mark, host);
-    } else {
+    if (access(mark, F_OK) != 0 && has_files(mount))
         note_hidden_files(fill);
-    }
+    else if (fill->rival.text[0])
+        code = fail(EXIT_FAILED,
+                    "%s has not finished copying its files; first repeat the command there, or delete the volume %s to "
+                    "use the files of this machine",
+                    fill->rival.text, fill->volume);
+    else
+        code = copy_marked(fill, local, mount, mark);
     free(mark);
-    free(copier);
     return code;
 }
 
 static bool unmount(const char *directory, const char *pidfile)
 {
-    const char *const line[] = {"umount", "--force", "--lazy", "--no-canonicalize", directory, NULL};
-    if (mount_is_at(directory) && subprocess_run(line, NULL) != 0) return false;
+    if (mount_is_at(directory) && !job_abort_mount(directory)) return false;
     while (pidfile_holder(pidfile)) pause_ms(POLL_MS);
     return true;
 }
@@ -166,7 +193,7 @@ static pid_t start_janitor(const char *directory, const char *pidfile)
 }
 
 /* An exclusive mount lets only one of several machines copy. A command that was killed may have left its own. */
-static int copy_through_mount(const struct fill *fill)
+static int copy_through_mount(const struct fill *fill, const struct local *local)
 {
     char *directory = str_printf("/run/quorumfs-fill-%" PRIx64, hash64(0, fill->volume, strlen(fill->volume)));
     char *source = str_printf("%s:%s", fill->cluster, fill->volume), *pidfile = str_printf("%s.pid", directory);
@@ -175,7 +202,7 @@ static int copy_through_mount(const struct fill *fill)
     int code = EXIT_FAILED;
     mkdir(directory, S_IRWXU);
     const pid_t janitor = start_janitor(directory, pidfile);
-    if (unmount(directory, pidfile) && subprocess_run(line, NULL) == 0) code = copy_files(fill, directory);
+    if (unmount(directory, pidfile) && subprocess_run(line, NULL) == 0) code = copy_files(fill, local, directory);
     if (!unmount(directory, pidfile)) code = EXIT_FAILED;
     if (janitor > 0 && kill(janitor, SIGKILL) == 0) subprocess_wait(janitor);
     unlink(pidfile);
@@ -185,6 +212,8 @@ static int copy_through_mount(const struct fill *fill)
     free(pidfile);
     return code;
 }
+
+/* ---- the request ---- */
 
 static uid_t local_owner(const struct fill *fill)
 {
@@ -239,7 +268,32 @@ static int refuse_outward_links(const char *top)
     return code;
 }
 
-int fill_prepare(struct orders *o, const struct fill *fill)
+bool fill_is_first(const struct kv_service *service)
+{
+    for (unsigned i = 0; i < service->count; i++)
+        if (service->machines[i].state != KV_MACHINE_ADDING) return false;
+    return !service->is_standby && (service->count || !service->holder);
+}
+
+/* The machine that reports first has the data, and another one must not replace that with its own files. */
+static int claim_copy(struct orders *o, struct fill *fill)
+{
+    int err = orders_fetch(o, fill->volume);
+    const struct kv_service *s = &o->service;
+    const struct kv_service_machine *adder = kv_service_adder(s),
+                                    *own = kv_service_find(s, service_machine_id(fill->name));
+    char *mark = str_printf("%s/" SERVICE_FILLING_MARK, fill->volume);
+    fill->is_first = fill_is_first(s);
+    fill->is_marked = !s->is_standby && volumes_find(&o->volumes, mark, &(struct fs_attr){0}) == 0;
+    free(mark);
+    if (adder && !(own && own->state == KV_MACHINE_ADDING))
+        fill->rival = text_show(adder->host);
+    else if (!err && (fill->is_first || fill->is_marked))
+        err = orders_report(o, fill->name, KV_MACHINE_ADDING);
+    return err ? orders_fail(o, err, fill->name) : EXIT_OK;
+}
+
+int fill_prepare(struct orders *o, struct fill *fill)
 {
     const struct fs_volume_settings settings = {.volume.exclusive = true};
     int code = check_request(o, fill);
@@ -248,21 +302,30 @@ int fill_prepare(struct orders *o, const struct fill *fill)
         volumes_find(&o->volumes, fill->volume, &(struct fs_attr){0}) == -ENOENT)
         code = fail(EXIT_FAILED, "%s would be inside the volume /%s; create that directory, or choose another --volume",
                     fill->volume, text_show(s->key).text);
-    if (!code && !s->count && !s->holder && !s->is_standby) code = refuse_outward_links(fill->point);
+    if (!code && fill_is_first(s)) code = refuse_outward_links(fill->point);
     const int err = code || s->volume ? 0 : volumes_create(&o->volumes, fill->volume, &settings);
-    if (!err || err == -EEXIST) return code;
-    return fail(EXIT_FAILED, "cannot create the volume %s: %s", fill->volume, volumes_explain(err));
+    if (err && err != -EEXIST)
+        return fail(EXIT_FAILED, "cannot create the volume %s: %s", fill->volume, volumes_explain(err));
+    return code ? code : claim_copy(o, fill);
 }
 
-int fill_volume(struct orders *o, const struct fill *fill)
+/* A failure uncovers the local files, so that their owner can correct its cause. */
+int fill_volume(const struct fill *fill)
 {
-    const struct kv_service *s = &o->service;
-    char *mark = str_printf("%s/" SERVICE_FILLING_MARK, fill->volume);
-    const bool is_marked = volumes_find(&o->volumes, mark, &(struct fs_attr){0}) == 0;
-    free(mark);
+    job_uncover(fill->point);
+    const int fd = open(fill->point, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0 && errno != ENOENT) return fail(EXIT_FAILED, "cannot open %s: %s", fill->point, err_text(-errno));
+    int code = job_cover(fill->point);
+    const struct local local = {fd, fd < 0 ? str_printf("%s/.", fill->point)
+                                           : str_printf("/proc/%d/fd/%d/.", (int)getpid(), fd)};
     /* An empty directory of a package still has the owner that the service needs. */
-    const bool brings_data = !s->count && !s->holder && (has_files(fill->point) || local_owner(fill));
-    if ((is_marked || brings_data) && !s->is_standby) return copy_through_mount(fill);
-    if (has_files(fill->point)) note_hidden_files(fill);
-    return EXIT_OK;
+    const bool needs_copy = has_files(local.path) || local_owner(fill) || fill->rival.text[0];
+    if (!code && (fill->is_marked || (fill->is_first && needs_copy)))
+        code = copy_through_mount(fill, &local);
+    else if (!code && has_files(local.path))
+        note_hidden_files(fill);
+    if (code) job_uncover(fill->point);
+    if (fd >= 0) close(fd);
+    free(local.path);
+    return code;
 }

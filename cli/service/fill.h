@@ -3,17 +3,26 @@
 #define QFS_CLI_SERVICE_FILL_H
 
 #include "cli/service/orders.h"
+#include "util/text.h"
 
 struct fill {
-    const char *cluster, *volume, *point, *options;
+    const char *name, *cluster, *volume, *point, *options;
+    /* fill_prepare() sets the rest. */
+    bool is_first, is_marked;
+    struct text_shown rival; /* the host that has begun to set the service up, unless that is this one */
 };
 
-/* Both print their errors and return exit codes. `o` has fetched the volume's service. */
+/* Returns whether no machine has run the service or waited for it yet. */
+bool fill_is_first(const struct kv_service *service);
+
+/* Both print their errors and return exit codes. */
 
 /* Refuses bad mount options, a local directory whose owner differs from that of the volume, and links to data that
- * would stay behind. Otherwise it creates the volume if that is missing. */
-int fill_prepare(struct orders *o, const struct fill *fill);
-/* Copies the mount point into a volume that has neither a service nor files. The local files stay as they are. */
-int fill_volume(struct orders *o, const struct fill *fill);
+ * would stay behind. Otherwise it creates the volume if that is missing, and tells the cluster of a new service, so
+ * that health reports a command that never finishes. `o` has fetched the volume's service. */
+int fill_prepare(struct orders *o, struct fill *fill);
+/* Covers the mount point, and copies its files into a volume that has neither a service nor files. The local files stay
+ * as they are. */
+int fill_volume(const struct fill *fill);
 
 #endif

@@ -2,13 +2,13 @@
 #include "cli/service/orders.h"
 
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "admin/client/member_name.h"
 #include "admin/hold/hold.h"
 #include "admin/monitor/services.h"
 #include "base/format.h"
-
-#include "daemon/service/units.h"
+#include "daemon/service/jobs.h"
 #include "util/file.h"
 #include "util/text.h"
 
@@ -124,12 +124,13 @@ int orders_fail(struct orders *o, int err, const char *name)
     return fail(EXIT_FAILED, "the cluster has refused the request: %s", err_text(err));
 }
 
-static int find(struct orders *o, const char *name)
+/* Loads the service with that name, or returns -ESRCH. */
+static int find_by_name(struct orders *o, const char *name)
 {
     struct buf all = {0};
     struct kv_service service;
     uint64_t volume = 0;
-    int err = name[0] == '/' ? orders_fetch(o, name) : fetch_all(o, &all);
+    int err = fetch_all(o, &all);
     for (struct reader in = reader_of(buf_slice(&all)); !err && kv_service_next(&in, &service);) {
         if (!slice_eq(service.name, slice_str(name))) continue;
         if (volume) err = -ENOTUNIQ;
@@ -137,8 +138,14 @@ static int find(struct orders *o, const char *name)
     }
     buf_free(&all);
     if (!err && volume) err = load(o, (struct kv_op){.code = KV_SERVICE_LIST, .ino = volume - 1});
-    if (!err && (!o->service.count || (volume && volume != o->service.volume))) return -ESRCH;
-    return !err && o->service.is_standby ? -EROFS : err;
+    return !err && (!volume || volume != o->service.volume) ? -ESRCH : err;
+}
+
+static int find(struct orders *o, const char *name)
+{
+    const int err = name[0] == '/' ? orders_fetch(o, name) : find_by_name(o, name);
+    if (err || !o->service.count) return err ? err : -ESRCH;
+    return o->service.is_standby ? -EROFS : 0;
 }
 
 int orders_check_name(struct orders *o, const char *name)
@@ -148,16 +155,10 @@ int orders_check_name(struct orders *o, const char *name)
     if (s->count)
         return fail(EXIT_FAILED, "the volume /%s already has the service %s; use that name, or another --volume",
                     text_show(s->key).text, text_show(s->name).text);
-    struct buf all = {0};
-    struct kv_service other;
-    const int err = fetch_all(o, &all);
-    int code = err ? orders_fail(o, err, name) : EXIT_OK;
-    for (struct reader in = reader_of(buf_slice(&all)); !code && kv_service_next(&in, &other);)
-        if (other.volume != s->volume && slice_eq(other.name, slice_str(name)))
-            code = fail(EXIT_FAILED, "the service %s has the volume /%s; give that to --volume, or use another name",
-                        name, text_show(other.key).text);
-    buf_free(&all);
-    return code;
+    const int err = find_by_name(o, name);
+    if (err) return err == -ESRCH ? EXIT_OK : orders_fail(o, err, name);
+    return fail(EXIT_FAILED, "the service %s has the volume /%s; give that to --volume, or use another name", name,
+                text_show(s->key).text);
 }
 
 static int refuse_foreign_holder(const struct kv_service *s)
@@ -180,6 +181,20 @@ static int give(struct orders *o, enum kv_service_order order, uint64_t machine)
     const struct kv_op op = {.code = KV_SERVICE_ORDER, .ino = o->service.volume, .mode = order, .off = machine};
     const int err = call(o, op, NULL);
     return err ? orders_fail(o, err, text_show(o->service.name).text) : refresh(o, op.ino);
+}
+
+int orders_report(struct orders *o, const char *name, enum kv_machine_state state)
+{
+    char host[HOST_NAME_MAX + 1] = "";
+    struct buf data = {0};
+    gethostname(host, HOST_NAME_MAX);
+    const struct kv_service_machine own = {.id = service_machine_id(name), .state = state, .host = slice_str(host)};
+    kv_service_machine_encode(&own, &data);
+    const struct kv_op op = {
+        .code = KV_SERVICE_REPORT, .ino = o->service.volume, .name = slice_str(name), .data = buf_slice(&data)};
+    const int err = call(o, op, NULL);
+    buf_free(&data);
+    return err;
 }
 
 static int fail_with_cause(const struct kv_service *s, const char *result)
@@ -272,13 +287,6 @@ int orders_start(struct orders *o, const char *name)
 
 /* ---- stop ---- */
 
-static bool has_active_machine(const struct kv_service *s)
-{
-    for (unsigned i = 0; i < s->count; i++)
-        if (kv_machine_is_active(&s->machines[i])) return true;
-    return false;
-}
-
 /* A silent holder may still run, so this takes the volume and waits as a successor does (kv/contender.h). */
 static int make_sure_of_stop(struct orders *o)
 {
@@ -287,7 +295,7 @@ static int make_sure_of_stop(struct orders *o)
     int code = EXIT_OK;
     if (holds_take(holds, volume)) code = fail(EXIT_FAILED, "the service may still run: %s", holds_why(holds));
     const uint64_t taken_at = now_ms(o);
-    while (!code && !(code = refresh(o, volume)) && has_active_machine(&o->service) &&
+    while (!code && !(code = refresh(o, volume)) && kv_service_has_active(&o->service, 0) &&
            now_ms(o) < taken_at + PROMISE_MS)
         rest(o, POLL_MS);
     if (!code && holds_release(holds, volume)) code = fail(EXIT_FAILED, "cannot free the volume: %s", holds_why(holds));
@@ -309,7 +317,7 @@ int orders_stop(struct orders *o, const char *name)
         rest(o, POLL_MS);
         code = refresh(o, s->volume);
     }
-    if (!code && s->is_stopped && (s->is_silent || has_active_machine(s))) code = make_sure_of_stop(o);
+    if (!code && s->is_stopped && (s->is_silent || kv_service_has_active(s, 0))) code = make_sure_of_stop(o);
     /* The cluster does not know a machine that waits with release 0.13.0. */
     if (!code) rest(o, GRAB_MS);
     if (!code) code = refresh(o, s->volume);

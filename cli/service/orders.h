@@ -25,6 +25,8 @@ int orders_fetch(struct orders *o, const char *path);
 int orders_fail(struct orders *o, int err, const char *name);
 /* Refuses to give the loaded service a second name, or a new one the name of another. */
 int orders_check_name(struct orders *o, const char *name);
+/* Tells the loaded service that this machine is being added or removed. It returns like orders_fetch(). */
+int orders_report(struct orders *o, const char *name, enum kv_machine_state state);
 /* Waits until the loaded service runs, and says where. */
 int orders_await_start(struct orders *o);
 

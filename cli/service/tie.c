@@ -211,18 +211,13 @@ static int choose_paths(struct tie *t)
     return code;
 }
 
+/* Once the service has run, one of its machines may have them. */
 static int check_addresses(const struct tie *t)
 {
-    int code = EXIT_OK;
-    for (unsigned i = 0; !code && i < t->request->addresses.n; i++) {
-        struct moving_address a = t->request->addresses.v[i];
-        const bool is_placed = moving_address_place(&a), is_new = !t->orders.service.count;
-        if ((a.is_assigned && !t->is_held) || (is_placed && is_new && moving_address_is_taken(&a) > 0))
-            code = fail(EXIT_FAILED, "the address %s is already in use; choose one that no machine has", a.text);
-        else if (!is_placed)
-            code =
-                fail(EXIT_FAILED, "no Ethernet interface of this machine has an address in the subnet of %s", a.text);
-    }
+    char *obstacle =
+        t->is_held ? NULL : moving_addresses_check(t->request->addresses, fill_is_first(&t->orders.service));
+    const int code = obstacle ? fail(EXIT_FAILED, "%s; choose another --address", obstacle) : EXIT_OK;
+    free(obstacle);
     return code;
 }
 
@@ -279,11 +274,10 @@ static int stop_contender(const struct tie *t)
 }
 
 /* The units are bound by now, so no timer, socket or user can start them on the local files. */
-static int move_data(struct tie *t, const struct fill *fill)
+static int move_data(const struct tie *t, const struct fill *fill)
 {
     if (!units_control("stop", &t->all)) return EXIT_FAILED;
-    job_uncover(t->point);
-    const int code = fill_volume(&t->orders, fill);
+    const int code = fill_volume(fill);
     if (code)
         notice("the units are stopped; correct the cause and repeat this command, or undo it with `quorumfs service "
                "remove %s`",
@@ -380,7 +374,11 @@ static int add(struct tie *t)
     const int err = orders_fetch(&t->orders, t->volume);
     int code = err && err != -ENODEV ? orders_fail(&t->orders, err, t->request->name) : check_addresses(t);
     choose_settings(t);
-    const struct fill fill = {t->settings[CLUSTER], t->volume, t->point, t->settings[OPTIONS]};
+    struct fill fill = {.name = t->request->name,
+                        .cluster = t->settings[CLUSTER],
+                        .volume = t->volume,
+                        .point = t->point,
+                        .options = t->settings[OPTIONS]};
     if (!code) code = orders_check_name(&t->orders, t->request->name);
     if (!code) code = fill_prepare(&t->orders, &fill);
     if (!code) code = stop_contender(t);
@@ -424,17 +422,11 @@ static void remove_file(char *path)
 static int withdraw(const char *name, const char *cluster, const char *volume)
 {
     struct orders o;
-    struct buf data = {0};
     const int code = orders_open(&o, cluster, 0);
     if (code) return code;
-    const struct kv_service_machine own = {.id = service_machine_id(name), .state = KV_MACHINE_REMOVED};
-    kv_service_machine_encode(&own, &data);
     int err = orders_fetch(&o, volume);
-    const struct kv_op op = {
-        .code = KV_SERVICE_REPORT, .ino = o.service.volume, .name = slice_str(name), .data = buf_slice(&data)};
-    if (!err && !o.service.is_standby) err = cli_call(&o.volumes.client, &op, SERVICE_CALL_MS, NULL, NULL);
-    const int result = err >= 0 || err == -ENODEV || err == -EOPNOTSUPP ? EXIT_OK : orders_fail(&o, err, name);
-    buf_free(&data);
+    if (!err && !o.service.is_standby) err = orders_report(&o, name, KV_MACHINE_REMOVED);
+    const int result = !err || err == -ENODEV || err == -EOPNOTSUPP ? EXIT_OK : orders_fail(&o, err, name);
     orders_close(&o);
     return result;
 }

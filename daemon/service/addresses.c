@@ -14,6 +14,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/format.h"
 #include "util/now.h"
 
 enum { PROBES = 3, PROBE_MS = 200, NEIGHBOR_HOPS = 255, SOLICITED_BYTES = 3, DECIMAL = 10 };
@@ -214,19 +215,39 @@ static bool receive_claim(int fd, const struct moving_address *a)
            memcmp(&packet.icmp.nd_na_target, a->bytes, sizeof a->bytes) == 0;
 }
 
-int moving_address_is_taken(const struct moving_address *a)
+/* All are asked at once, because a takeover waits for this. Returns 1 if a neighbor has the address at `*at`. */
+static int probe(const struct moving_addresses *list, unsigned *at)
 {
-    const int fd = open_link(a);
+    struct pollfd links[MOVING_ADDRESSES_MAX];
     int result = 0;
-    if (fd < 0) return fd;
-    for (unsigned probe = 0; !result && probe < PROBES; probe++) {
+    for (unsigned i = 0; i < list->n; i++) links[i] = (struct pollfd){.fd = open_link(&list->v[i]), .events = POLLIN};
+    for (unsigned round = 0; !result && list->n && round < PROBES; round++) {
         const uint64_t end = now_ns(CLOCK_MONOTONIC) + PROBE_MS * NS_PER_MS;
-        result = send_packet(fd, a, false);
-        while (!result && now_ns(CLOCK_MONOTONIC) < end)
-            result = poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, PROBE_MS) > 0 && receive_claim(fd, a);
+        for (unsigned i = 0; !result && i < list->n; *at = i++)
+            result = links[i].fd < 0 ? links[i].fd : send_packet(links[i].fd, &list->v[i], false);
+        while (!result && now_ns(CLOCK_MONOTONIC) < end) {
+            poll(links, list->n, PROBE_MS);
+            for (unsigned i = 0; !result && i < list->n; *at = i++) result = receive_claim(links[i].fd, &list->v[i]);
+        }
     }
-    close(fd);
+    for (unsigned i = 0; i < list->n; i++)
+        if (links[i].fd >= 0) close(links[i].fd);
     return result;
+}
+
+char *moving_addresses_check(struct moving_addresses list, bool asks)
+{
+    unsigned at = 0;
+    int taken = 0;
+    for (unsigned i = 0; !taken && i < list.n; at = i++) {
+        const bool is_placed = moving_address_place(&list.v[i]);
+        taken = list.v[i].is_assigned;
+        if (!is_placed && !taken)
+            return str_printf("no Ethernet interface has an address in the subnet of %s", list.v[i].text);
+    }
+    if (!taken && asks) taken = probe(&list, &at);
+    if (taken < 0) return str_printf("the address %s cannot be checked: %s", list.v[at].text, err_text(taken));
+    return taken ? str_printf("the address %s is already in use", list.v[at].text) : NULL;
 }
 
 int moving_address_announce(const struct moving_address *a)

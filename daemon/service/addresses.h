@@ -27,13 +27,15 @@ struct moving_addresses {
  * a subnet, or if there are too many. */
 bool moving_addresses_parse(struct moving_addresses *list, const char *words);
 
+/* Returns why this machine cannot take the addresses, for the caller to free, or NULL. If it `asks`, it also waits a
+ * moment for a neighbor that has one of them. */
+char *moving_addresses_check(struct moving_addresses list, bool asks);
+
 /* Returns false if no Ethernet interface has another address in the subnet. */
 bool moving_address_place(struct moving_address *a);
 
 /* The others need a placed address, and return a negative errno if they fail. */
 
-/* Asks the neighbors for a moment. Returns 1 if one of them has the address, and otherwise 0. */
-int moving_address_is_taken(const struct moving_address *a);
 /* Assigns it for some seconds, after which the kernel removes it. With 0, it is removed now. */
 int moving_address_hold(const struct moving_address *a, unsigned seconds);
 /* Tells the neighbors that it is here now. */

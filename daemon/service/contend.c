@@ -219,7 +219,8 @@ static void observe(struct process *p)
     if (is_watched) m->units = p->news->units;
     m->cause = p->news->cause[0] ? p->news->cause : "the process that watches its units has ended";
     m->restarts = p->news->restarts;
-    m->cannot_stay_frozen = !p->setup->groups || m->must_exit || (is_watched && p->news->is_deactivating);
+    m->is_deactivating = is_watched && p->news->is_deactivating;
+    m->cannot_stay_frozen = !p->setup->groups || m->must_exit || m->is_deactivating;
 }
 
 static void follow_plan(struct process *p, const struct contender_plan *plan)

@@ -69,7 +69,7 @@ static enum top top_at(const char *point)
 }
 
 /* The cover has no inode to spare. Unlike a read-only one, it lets a package's script set its owner and mode. */
-static int cover(const char *point)
+int job_cover(const char *point)
 {
     struct stat st;
     if (top_at(point) != TOP_OTHER) return EXIT_OK;
@@ -118,17 +118,17 @@ int job_mount(const struct service_setup *s, struct job_news *news)
 
 /* A copy of the mount in another namespace, or a forgotten shell, would keep the volume, so the connection is aborted.
  * The process still commits its changes before it gives the volume up. */
-static bool abort_mount(const struct service_setup *s)
+bool job_abort_mount(const char *point)
 {
-    const char *const line[] = {"umount", "--force", "--lazy", "--no-canonicalize", s->point, NULL};
-    return runtime_has(s, "mounted") && top_at(s->point) == TOP_QUORUMFS && subprocess_run(line, NULL) == 0;
+    const char *const line[] = {"umount", "--force", "--lazy", "--no-canonicalize", point, NULL};
+    return top_at(point) == TOP_QUORUMFS && subprocess_run(line, NULL) == 0;
 }
 
 int job_unmount(const struct service_setup *s, struct job_news *news)
 {
     const struct runtime_file pidfile = runtime_file(s, "mount.pid");
     /* The second signal gives up on open files. */
-    const unsigned signals = abort_mount(s) ? 0 : 2;
+    const unsigned signals = runtime_has(s, "mounted") && job_abort_mount(s->point) ? 0 : 2;
     unlink(runtime_file(s, "mounted").path);
     for (uint64_t waited_ms = 0; pidfile_holder(pidfile.path); waited_ms += GLANCE_MS) {
         if (waited_ms % GRACE_MS == 0 && waited_ms / GRACE_MS < signals) pidfile_signal(pidfile.path, SIGTERM);
@@ -173,7 +173,7 @@ int job_guard(const struct service_setup *s, struct job_news *news)
     size_t tied;
     const int code = find_units(s, &units, &tied);
     unit_list_free(&units);
-    return code ? code : cover(s->point);
+    return code ? code : job_cover(s->point);
 }
 
 static int check_start(const struct service_setup *s, struct job_news *news)
@@ -182,14 +182,10 @@ static int check_start(const struct service_setup *s, struct job_news *news)
     const bool is_incomplete = access(mark, F_OK) == 0;
     free(mark);
     if (is_incomplete) return give_cause(news, "`quorumfs service add` has not finished copying the data");
-    for (unsigned i = 0; i < s->addresses.n; i++) {
-        struct moving_address a = s->addresses.v[i];
-        if (!moving_address_place(&a)) return give_cause(news, "no interface is in the subnet of %s", a.text);
-        const int taken = a.is_assigned ? 1 : moving_address_is_taken(&a);
-        if (taken < 0) return give_cause(news, "the address %s cannot be checked: %s", a.text, err_text(taken));
-        if (taken) return give_cause(news, "the address %s is already in use", a.text);
-    }
-    return EXIT_OK;
+    char *obstacle = moving_addresses_check(s->addresses, true);
+    const int code = obstacle ? give_cause(news, "%s", obstacle) : EXIT_OK;
+    free(obstacle);
+    return code;
 }
 
 static int save_units(const struct service_setup *s, const struct unit_list *units)

@@ -1,7 +1,6 @@
 /* units.c - see units.h. */
 #include "daemon/service/units.h"
 
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
@@ -15,7 +14,7 @@
 #include "util/mounts.h"
 #include "util/subprocess.h"
 
-enum { DIRECTORY_MODE = 0755, FILE_MODE = 0644, NOT_EXECUTED = 127 };
+enum { DIRECTORY_MODE = 0755, FILE_MODE = 0644 };
 
 /* ---- names ---- */
 
@@ -72,8 +71,6 @@ struct unit_name units_target(const char *name) { return instance(name, "target"
 
 static bool run(const char *words, const struct unit_list *units, int output, int errors)
 {
-    const pid_t child = subprocess_fork(SIGKILL);
-    if (child) return child > 0 && subprocess_wait(child) == 0;
     struct unit_list line = {0};
     unit_list_add(&line, "systemctl");
     unit_list_parse(&line, words);
@@ -81,10 +78,10 @@ static bool run(const char *words, const struct unit_list *units, int output, in
     for (size_t i = 0; units && i < units->n; i++) unit_list_add(&line, units->v[i]);
     line.v = xrealloc(line.v, (line.n + 1) * sizeof *line.v);
     line.v[line.n] = NULL;
-    dup2(output, STDOUT_FILENO);
-    dup2(errors, STDERR_FILENO);
-    execvp("systemctl", line.v);
-    _exit(NOT_EXECUTED);
+    const int code =
+        subprocess_run((const char *const *)line.v, &(struct subprocess_options){.output = output, .errors = errors});
+    unit_list_free(&line);
+    return code == 0;
 }
 
 bool units_control(const char *words, const struct unit_list *units)
@@ -99,10 +96,7 @@ bool unit_control(const char *words, const char *unit)
 
 bool units_try(const char *words, const struct unit_list *units)
 {
-    const int nowhere = open("/dev/null", O_WRONLY | O_CLOEXEC);
-    const bool has_succeeded = run(words, units, nowhere, nowhere);
-    close(nowhere);
-    return has_succeeded;
+    return run(words, units, SUBPROCESS_NULL, SUBPROCESS_NULL);
 }
 
 /* With Id, no unit has an empty paragraph. */

@@ -9,11 +9,11 @@ static void code_machine(struct codec c, struct kv_service_machine *m)
     code_u64(c, m->id);
     code_u64(c, m->session);
     code_u64(c, m->holder);
-    code_at_most(c, m->state, KV_MACHINE_REMOVED);
+    code_at_most(c, m->state, KV_MACHINE_ADDING);
     code_flags(c, &m->has_failed);
     code_slice16(c, m->host);
     code_slice16(c, m->reason);
-    const bool is_active = m->state != KV_MACHINE_WAITING && m->state != KV_MACHINE_REMOVED;
+    const bool is_active = m->state >= KV_MACHINE_STARTING && m->state <= KV_MACHINE_STOPPING;
     codec_expect(c, m->id && is_active == kv_machine_is_active(m));
     codec_expect(c, m->host.n <= KV_SERVICE_TEXT_MAX && m->reason.n <= KV_SERVICE_TEXT_MAX);
 }
@@ -24,6 +24,7 @@ static void code_service(struct codec c, struct kv_service *s)
     code_flags(c, &s->is_stopped, &s->is_mounted, &s->is_silent, &s->is_unfinished, &s->is_standby);
     code_u64(c, s->preferred);
     code_u64(c, s->orders);
+    code_u64(c, s->founder);
     code_slice16(c, s->name);
     code_at_most(c, s->count, KV_SERVICE_MACHINES_MAX);
     for (unsigned i = 0; i < s->count; i++) code_machine(c, &s->machines[i]);
@@ -61,6 +62,20 @@ const struct kv_service_machine *kv_service_runner(const struct kv_service *serv
     return NULL;
 }
 
+bool kv_service_has_active(const struct kv_service *service, uint64_t except)
+{
+    for (unsigned i = 0; i < service->count; i++)
+        if (service->machines[i].id != except && kv_machine_is_active(&service->machines[i])) return true;
+    return false;
+}
+
+const struct kv_service_machine *kv_service_adder(const struct kv_service *service)
+{
+    for (unsigned i = 0; i < service->count; i++)
+        if (service->machines[i].state == KV_MACHINE_ADDING) return &service->machines[i];
+    return NULL;
+}
+
 unsigned kv_service_present(const struct kv_service *service)
 {
     unsigned present = 0;
@@ -94,5 +109,6 @@ enum kv_service_state kv_service_state(const struct kv_service *service)
 bool kv_service_is_missing(const struct kv_service *service)
 {
     const enum kv_service_state state = kv_service_state(service);
-    return !service->is_stopped && !service->is_standby && state != KV_SERVICE_RUNNING && state != KV_SERVICE_HELD;
+    if (service->is_stopped || service->is_standby) return false;
+    return state == KV_SERVICE_HELD ? service->holder > service->founder : state != KV_SERVICE_RUNNING;
 }

@@ -77,14 +77,6 @@ static bool shows_claim(const struct contender *c)
     return c->holder && own && own->holder == c->holder;
 }
 
-static bool shows_active_rival(const struct contender *c)
-{
-    for (unsigned i = 0; i < c->service.count; i++)
-        if (c->service.machines[i].id != c->config.machine && kv_machine_is_active(&c->service.machines[i]))
-            return true;
-    return false;
-}
-
 static bool prefers_another(const struct contender *c)
 {
     return c->service.preferred && c->service.preferred != c->config.machine;
@@ -141,19 +133,20 @@ static void ask(struct contender *c, struct question *q, struct kv_op op,
     kv_call(c->config.client, &q->call);
 }
 
-static enum kv_machine_state state_of(const struct contender *c, enum contender_units units)
+static enum kv_machine_state state_of(const struct contender *c, const struct contender_machine *m)
 {
     if (!c->holder || c->phase == UNMOUNTING) return KV_MACHINE_WAITING;
     if (c->phase > RUNNING) return KV_MACHINE_STOPPING;
-    if (units == CONTENDER_PAUSED) return KV_MACHINE_PAUSED;
-    return units == CONTENDER_RUNNING ? KV_MACHINE_RUNNING : KV_MACHINE_STARTING;
+    if (m->units == CONTENDER_PAUSED) return KV_MACHINE_PAUSED;
+    if (m->units == CONTENDER_RUNNING) return KV_MACHINE_RUNNING;
+    return m->is_deactivating ? KV_MACHINE_STOPPING : KV_MACHINE_STARTING;
 }
 
 /* It reports whenever a reply that is younger than the last report differs, so an idle service costs no commit. */
-static void correct_record(struct contender *c, enum contender_units units)
+static void correct_record(struct contender *c, const struct contender_machine *m)
 {
     const struct kv_service_machine *known = kv_service_find(&c->service, c->config.machine);
-    const enum kv_machine_state state = state_of(c, units);
+    const enum kv_machine_state state = state_of(c, m);
     const struct kv_service_machine own = {.id = c->config.machine,
                                            .holder = state == KV_MACHINE_WAITING ? 0 : c->holder,
                                            .state = state,
@@ -198,7 +191,7 @@ static bool is_promised(const struct contender *c) { return now_of(c) + MARGIN_N
 static bool may_start(const struct contender *c)
 {
     if (!is_promised(c)) return false;
-    return !shows_active_rival(c) || now_of(c) >= c->mounted_at + PROMISE_NS;
+    return !kv_service_has_active(&c->service, c->config.machine) || now_of(c) >= c->mounted_at + PROMISE_NS;
 }
 
 static bool keeps_restarting(struct contender *c, uint64_t restarts)
@@ -298,7 +291,7 @@ struct contender_plan contender_step(struct contender *c, const struct contender
     if (next != c->phase) enter(c, next);
     check(has_units(c) || machine->units == CONTENDER_NO_UNITS);
     note_contact(c);
-    correct_record(c, machine->units);
+    correct_record(c, machine);
     keep_asking(c);
 
     const bool answers = has_units(c) && c->phase != KILLING && is_promised(c);

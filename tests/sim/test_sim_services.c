@@ -620,6 +620,42 @@ static void test_bad_reports_change_nothing(void **state)
     finish();
 }
 
+/* The stranger's mount stands for one that somebody has made by hand. */
+static void test_foreign_mount_makes_the_service_missing(void **state)
+{
+    struct machine *stranger = next_to(start(11));
+    for (struct machine *m = w.machines; m < w.machines + MACHINES; m++) power_off(m);
+    snprintf(stranger->mount_name, sizeof stranger->mount_name, "laptop:/mnt");
+    start_mount(stranger);
+    run_for(TAKEOVER_MS);
+    struct kv_service service = record();
+    assert_int_equal(kv_service_state(&service), KV_SERVICE_HELD);
+    assert_true(kv_service_is_missing(&service));
+
+    /* A record that is younger than the mount is what an upgrade leaves. */
+    kv_client_free(w.tool);
+    w.tool = connect_client(SIM_CLIENT_PROC, (struct kv_client_config){.name = "tool"});
+    for (unsigned i = 0; i < MACHINES; i++)
+        assert_int_equal(report((struct kv_service_machine){.id = i + 1, .state = KV_MACHINE_REMOVED}), 0);
+    boot(next_to(stranger));
+    run_for(3000);
+    service = record();
+    assert_int_equal(kv_service_state(&service), KV_SERVICE_HELD);
+    assert_false(kv_service_is_missing(&service));
+    kill_mount(stranger);
+    finish();
+}
+
+static void test_unfinished_add_is_down(void **state)
+{
+    start(12);
+    for (struct machine *m = w.machines; m < w.machines + MACHINES; m++) power_off(m);
+    run_for(2 * CONTENDER_TTL_MS);
+    assert_int_equal(report((struct kv_service_machine){.id = 100, .state = KV_MACHINE_ADDING}), 0);
+    expect_state(KV_SERVICE_DOWN, 0);
+    finish();
+}
+
 int main(void)
 {
     cmocka_set_test_filter(getenv("QFS_ONLY"));
@@ -635,6 +671,8 @@ int main(void)
         cmocka_unit_test(test_held_volume_keeps_its_path),
         cmocka_unit_test(test_stop_outlasts_a_swap_of_volumes),
         cmocka_unit_test(test_bad_reports_change_nothing),
+        cmocka_unit_test(test_foreign_mount_makes_the_service_missing),
+        cmocka_unit_test(test_unfinished_add_is_down),
         cmocka_unit_test(test_one_machine_answers_under_faults),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -29,7 +29,7 @@ static void save(struct kv__store *st, const struct kv_service *service)
 static bool is_present(const struct kv__store *st, const struct kv_service_machine *m)
 {
     struct kv__session session;
-    return kv__session_load(st->map, m->session, &session);
+    return m->state != KV_MACHINE_ADDING && kv__session_load(st->map, m->session, &session);
 }
 
 /* ---- changes ---- */
@@ -110,6 +110,7 @@ static int report(struct kv__store *st, struct kv_service *service, const struct
         *service = load(st, service->volume); /* The map has changed. */
         if (!service->count) service->is_stopped = was_stopped;
     }
+    if (!service->count) service->founder = st->cur.id;
     sender.session = st->cur.id;
     if (!sender.reason.n) sender.reason = before.reason;
     const bool starts = sender.holder && sender.holder != before.holder;

@@ -31,7 +31,7 @@ on 3 "echo \"NOTIFY='cat >/run/mail'\" >>/etc/quorumfs/node.conf"
 
 say "nothing writes to the local files during the copy"
 expect 1 "db.socket starts db.service, which is no part of it" within_machine 1 "quorumfs service add db db.socket"
-expect 1 "still writes to a file in /srv/db" within_machine 1 "exec 3>>/srv/db/rows; $ADD"
+expect 1 "can still write to /srv/db" within_machine 1 "exec 3>>/srv/db/rows; $ADD"
 within_machine 1 "quorumfs service remove db; systemctl start db"
 on 1 "mkdir -p /mnt/quorumfs/plain/file"
 expect 1 "not empty" within_machine 1 "quorumfs service add db db --volume /plain"

@@ -1,20 +1,30 @@
 #!/usr/bin/env bash
 # limit: 300
 # `service add` refuses a setup that would leave files or connections behind, and its advice helps. If it is killed, it
-# frees the volume.
+# frees the volume, and health says what is unfinished. Health also knows a mount that keeps the service from its volume.
 # shellcheck disable=SC2016 # The scripts for `on` are expanded on the machines.
 # shellcheck source=tests/real/lib/managers.sh
 . "$TOP/tests/real/lib/managers.sh"
+# shellcheck source=tests/real/lib/remedy.sh
+. "$TOP/tests/real/lib/remedy.sh"
 power_on_with_package
 form_cluster >/dev/null 2>&1
 C=/etc/quorumfs
+q() { on 3 "quorumfs $(printf '%q ' "$@")"; }
+is_down() { q status --check | grep -E "^degraded.*/db should run and does not: $1"; }
 install_units "$TOP/packaging"
 for name in db other; do printf '%s\n' '[Service]' 'ExecStart=sleep infinity' >units/$name.service; done
 printf '%s\n' '[Socket]' ListenStream=7001 Accept=yes >units/echo.socket
 printf '%s\n' '[Service]' "ExecStart=sh -c 'exec cat >&0'" StandardInput=socket >units/echo@.service
 for n in 1 2; do start_manager $n; done
-# cp ends with the script /run/after-copy.
+# cp ends with the script /run/after-copy, and systemctl has similar hooks.
 printf '%s\n' '#!/bin/sh' '/bin/cp "$@" && if [ -e /run/after-copy ]; then . /run/after-copy; fi' | install /dev/stdin bin/cp
+install /dev/stdin bin/systemctl <<'S'
+#!/bin/sh
+if [ "$1" = enable ] && [ -e /run/before-enable ]; then sh /run/before-enable; fi
+/usr/bin/systemctl --user "$@" || exit
+if [ "$1" = stop ] && [ -e /run/kill-after-stop ]; then kill -9 $PPID; fi
+S
 ADD="quorumfs service add db db"
 within_machine 1 "mkdir -p /srv/db/base; echo first >/srv/db/base/rows; systemctl start db"
 
@@ -30,8 +40,30 @@ expect 1 "the link /srv/db/base/wal leads to /srv/ssd" within_machine 1 "$ADD"
 within_machine 1 "systemctl is-active db"
 on 1 "rm /srv/db/base/wal; mv /srv/ssd /srv/db/base/wal"
 
+say "health knows a command that was killed as soon as it had stopped the units"
+on 1 "touch /run/kill-after-stop"
+expect 137 "" within_machine 1 "$ADD; true"
+on 1 "rm /run/kill-after-stop"
+is_stopped 1 db
+until_ok 10 is_down ".quorumfs service add. has not finished on host1"
+expect 0 "host1: adding" q service list
+expect 1 "host1 has not finished copying" within_machine 2 "$ADD"
+
+say "a process that could write to the local files later is refused"
+while read -r way; do
+    within_machine 1 "$way sh -c 'echo \$\$ >/run/writer; exec sleep 600' >/dev/null 2>&1 &" </dev/null
+    until_ok 10 on 1 "test -s /run/writer"
+    expect 1 "process $(on 1 "cat /run/writer") can still write to /srv/db" within_machine 1 "$ADD" </dev/null
+    within_machine 1 'p=$(cat /run/writer); rm /run/writer; kill $p; while [ -e /proc/$p/cwd ]; do sleep 0.1; done' </dev/null
+done <<'END'
+cd /srv/db/base; exec
+exec 3</srv/db;
+unshare --mount
+unshare --mount --propagation slave sh -c 'mount --bind /srv/db/base /mnt; mount -t tmpfs none /srv; exec "$@"' -
+END
+
 say "a write during the copy is not lost"
-on 1 "echo 'echo later >/srv/db/base/rows' >/run/after-copy"
+on 1 "ln /srv/db/base/rows /srv/link; echo 'echo later >/srv/link' >/run/after-copy"
 expect 1 "a program has changed /srv/db during the copy" within_machine 1 "$ADD"
 
 say "a killed command frees the volume"
@@ -40,8 +72,24 @@ expect 137 "copying" within_machine 1 "$ADD; true"
 on 1 "grep 'held by' /run/volumes; rm /run/after-copy"
 is_free() { on 1 "quorumfs volume list >/run/volumes; ! grep 'held by' /run/volumes"; }
 until_ok 10 is_free
+is_down ".quorumfs service add. has not finished on host1"
+
+say "a write between the copy and the start fails"
+on 1 "echo 'echo hidden 2>/run/refusal >>/srv/db/new' >/run/before-enable"
 expect 0 "^db runs on host1$" within_machine 1 "$ADD"
+expect 0 "No space" on 1 "cat /run/refusal; rm /run/before-enable"
 expect 0 "^later logged$" on 3 "cat /mnt/quorumfs/db/base/{rows,wal/1} | xargs"
+until_ok 10 q status --check
+
+say "health knows a mount that has taken the volume"
+on 3 "mkdir /mnt/look; quorumfs mount -o exclusive,wait=1m $C:/db /mnt/look" >/dev/null 2>&1 &
+within_machine 1 "systemctl stop quorumfs-volume@db"
+wait $!
+within_machine 1 "systemctl start quorumfs-volume@db"
+until_ok 10 is_down "its volume is held by 'host3:/mnt/look'"
+advises service-down 'service start'
+on 3 "umount /mnt/look"
+resolved service-down
 
 say "two services cannot share a mount point"
 within_machine 2 "$ADD"

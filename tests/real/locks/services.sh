@@ -77,7 +77,7 @@ done <<END
 1|subnet of 10.78.0.50/24|db app --mountpoint /var/lib/app --address 10.78.0.50/24
 1|10.77.0.1/24 is already in use|db app --mountpoint /var/lib/app --address 10.77.0.1/24
 1|10.77.0.3/24 is already in use|db app --mountpoint /var/lib/app --address 10.77.0.3/24
-1|fd77::3/64 is already in use|db app --mountpoint /var/lib/app --address fd77::3/64
+1|fd77::3/64 is already in use|db app --mountpoint /var/lib/app --address 10.77.0.50/24 --address fd77::3/64 --address 10.77.0.51/24
 2|nonsense|db app --mountpoint /var/lib/app -o nonsense
 2|NAME may have only|a/b app
 END
