@@ -21,5 +21,5 @@ if get_option('mount_helper_dir') != ''
     get_option('prefix') / get_option('mount_helper_dir'))
 endif
 install_data('check-unsent', 'common.sh', 'finish-installation', 'reload-systemd', 'upgrade-mounts',
-  'wait-for-mounts', install_dir: get_option('libexecdir') / 'quorumfs')
+  'wait-for-mounts', 'wait-for-services', install_dir: get_option('libexecdir') / 'quorumfs')
 subdir('systemd')
