@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2016,SC2154
-# service.sh - Debian's PostgreSQL and Redis, set up as SERVICES.md says, under 20 rounds of faults. It replaces all hosts.
+# service.sh - Debian's PostgreSQL and Redis, set up as the guide says, under 20 rounds of faults. It replaces all hosts.
 #
 # A client outside the hosts writes to each service through its moving address. During a partition, so does one on the
 # host that is cut off. QFS_DEADLINE_FACTOR multiplies the 20 s in which a client must get an answer.
@@ -11,8 +11,8 @@ PSQL="runuser -u postgres -- psql -XAtq -v ON_ERROR_STOP=1"
 touch "$WORK"/{postgresql,redis}.log
 ip address add 10.78.0.100/24 dev br0
 
-# example PATTERN prints the first command of the manual that matches, with this network's addresses.
-example() { grep -m 1 "^$1" "$TOP/docs/SERVICES.md" | sed 's/192\.0\.2\./10.78.0./g'; }
+# example PATTERN prints the first command of the guide that matches, with this network's addresses.
+example() { sed 's/^host.# //; s/192\.0\.2\./10.78.0./g' "$TOP/docs/guides/services.md" | grep "^$1" | sed -n 1p; }
 
 # start_clients [COMMAND...] leaves their pids in $clients. They end with this script.
 start_clients() {
@@ -156,11 +156,16 @@ kill_contender() { on_both 'systemctl kill --signal=KILL quorumfs-volume@$name';
 # The mount ends only if it had changes in memory.
 kill_mount() {
     on_both 'kill -9 $(cat /run/quorumfs-volume/$name/mount.pid)'
-    survives=maybe
+    survives=maybe began=$(now_ms)
+}
+# Nothing restarts this mount.
+kill_mount_and_guard() {
+    on_both 'guard=$(pgrep -x qfs-guard | while read -r pid; do grep -q "volume@$name\." /proc/$pid/cgroup && echo $pid; done; true)
+        test -n "$guard"; kill -9 $guard $(cat /run/quorumfs-volume/$name/mount.pid)'
 }
 kill_nodes() {
     for n in 1 2 3; do on $n "systemctl kill --signal=KILL quorumfs"; done
-    survives=yes
+    survives=yes began=$(now_ms)
 }
 partition() {
     start_clients nsenter -t "$(init_of "$holder")" --net
@@ -191,10 +196,19 @@ cut_holder() {
     await_answers
     boot "$holder"
 }
+# Redis takes longer to stop than the other machines do, and has keys that it has not saved.
 reboot_all() {
+    local keys start=$SECONDS
+    on "$holder" "printf '[Service]\nExecStop=sleep 6\n' | install -Dm 644 /dev/stdin /run/systemd/system/redis-server.service.d/slow.conf
+        systemctl daemon-reload"
+    keys=$(on "$holder" "redis-cli incr unsaved")
     power_off 1 2 3
+    [ $((SECONDS - start)) -lt $((60 * ${QFS_DEADLINE_FACTOR:-1})) ] || die "the shutdown has taken $((SECONDS - start)) s"
     boot 1 2 3
     began=$(now_ms)
+    await_answers
+    expect 0 "^$keys$" on 1 "redis-cli -h ${address[redis]} get unsaved"
+    was_shut_down "$(on 1 "quorumfs service start db" | sed 's/.*host//')"
 }
 cut_all() {
     cut_power 1 2 3
@@ -203,14 +217,18 @@ cut_all() {
     began=$(now_ms)
 }
 
-faults=(kill_server cut_all partition kill_mount reboot_holder kill_contender cut_holder kill_nodes reboot_all move)
+faults=(kill_server cut_all partition kill_mount reboot_holder kill_contender cut_holder kill_nodes reboot_all move
+    kill_mount_and_guard)
 for ((round = 0; round < 20; round++)); do
     settle
     eventually on "$holder" "quorumfs member ok-to-stop $holder"
-    say "round $((round + 1)): ${faults[round % 10]}, with the servers on host$holder"
+    # A takeover is slowest if the leader fails too.
+    [ $round -lt ${#faults[@]} ] || on "$holder" "quorumfs transfer $holder >/dev/null"
+    fault=${faults[round % ${#faults[@]}]}
+    say "round $((round + 1)): $fault, with the servers on host$holder"
     survives=no began=$(now_ms)
-    ${faults[round % 10]}
-    [[ ${faults[round % 10]} == @(partition|*_holder) ]] || await_answers
+    $fault
+    [[ $fault == @(partition|*_holder|reboot_all) ]] || await_answers
     both_reply
     for kind in postgresql redis; do [ $survives != yes ] || ! has_new_server $kind || die "$kind has not survived"; done
 done

@@ -1,7 +1,7 @@
 # shellcheck shell=bash disable=SC2016,SC2154
 # upgrades.sh - the rolling and the stopped upgrade of the package. It replaces all hosts.
 
-say "an upgrade from 0.13.0 under a writer on each machine"
+say "an upgrade from 0.13.0 under a writer on each machine, and under a service"
 for n in 1 2 3; do create $n; done
 boot 1 2 3
 for n in 1 2 3; do on $n "dpkg -i 0.13.0.deb >/dev/null"; done
@@ -9,12 +9,25 @@ mapfile -t joins < <(on 1 "quorumfs init" | sed -n 's/.* qfs1/quorumfs join qfs1
 on 2 "${joins[0]} --writeback"
 on 3 "${joins[1]}"
 for n in 1 2 3; do start_writer $n /mnt/quorumfs; done
+on 1 "quorumfs volume create /db --exclusive"
+for n in 1 2; do
+    printf '%s\n' '[Service]' 'ExecStart=bash /srv/writer /srv/db/from%H' KillMode=mixed '[Install]' WantedBy=quorumfs-volume@db.target \
+        >"$WORK/host$n/etc/systemd/system/db.service"
+    on $n "systemctl enable --quiet db; systemctl enable --quiet --now quorumfs-volume@db"
+    eventually on 1 "test -s /srv/db/fromhost1/5"
+done
+pid=$(on 1 "systemctl show -P MainPID db")
 for n in 1 2 3; do
     on $n "dpkg -i new.deb >/dev/null </dev/null; cmp /etc/machine-id /etc/quorumfs/machine-id"
     eventually on $n 'for pid in $(pgrep -x quorumfs); do test /proc/$pid/exe -ef /usr/bin/quorumfs; done'
     healthy $n
 done
 eventually on 1 "quorumfs status --json | grep -c '\"format_level\": \"0.14' | grep -x 3"
+eventually on 3 "quorumfs status --check; quorumfs status | grep 'service-held.*quorumfs service move'"
+expect 0 "^$pid$" on 1 "systemctl show -P MainPID db"
+on 1 "quorumfs service move db"
+eventually on 3 "quorumfs service list | grep 'running on host2'; test \$(quorumfs status | grep -c service-) = 0"
+written 3 /mnt/quorumfs/db/fromhost1
 expect 0 "is now at 10.78.0.3:7101" on 3 "quorumfs address 10.78.0.3:7101"
 for n in 1 2 3; do on $n "systemctl is-active writer; systemctl stop writer; sync /mnt/quorumfs"; done
 for n in 1 2 3; do written 1 /mnt/quorumfs/from$n; done
