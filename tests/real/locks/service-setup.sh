@@ -13,7 +13,7 @@ C=/etc/quorumfs
 q() { on 3 "quorumfs $(printf '%q ' "$@")"; }
 is_down() { q status --check | grep -E "^degraded.*/db should run and does not: $1"; }
 install_units "$TOP/packaging"
-for name in db other; do printf '%s\n' '[Service]' 'ExecStart=sleep infinity' >units/$name.service; done
+for name in db other early; do printf '%s\n' '[Service]' 'ExecStart=sleep infinity' >units/$name.service; done
 printf '%s\n' '[Socket]' ListenStream=7001 Accept=yes >units/echo.socket
 printf '%s\n' '[Service]' "ExecStart=sh -c 'exec cat >&0'" StandardInput=socket >units/echo@.service
 for n in 1 2; do start_manager $n; done
@@ -90,6 +90,14 @@ until_ok 10 is_down "its volume is held by 'host3:/mnt/look'"
 advises service-down 'service start'
 on 3 "umount /mnt/look"
 resolved service-down
+
+say "a mount that is older than the service is a warning"
+on 3 "quorumfs volume create /early --exclusive; quorumfs mount -o exclusive $C:/early /mnt/look" >/dev/null 2>&1
+expect 0 "this machine waits for early" within_machine 1 "quorumfs service add early early"
+advises service-held 'unmount the volume'
+q status --check
+on 3 "umount /mnt/look"
+resolved service-held
 
 say "two services cannot share a mount point"
 within_machine 2 "$ADD"
