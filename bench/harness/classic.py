@@ -1,7 +1,8 @@
 """The classic jobs, and some that nobody has tuned for, through a mount of three nodes beside DuckDB or a pipeline.
 
-Each input has about 100 MB, times --scale. DuckDB must be in PATH, and also makes the inputs. Each system has two
-workers or threads, reads a cached input, and must write and sync the same rows. Processor times leave out the servers.
+Each input has about 100 MB, times --scale. DuckDB must be in PATH, and also makes the inputs, which stay in OUT for
+later runs. Each system has two workers or threads, reads a cached input, and must write and sync the same rows.
+Processor times leave out the servers.
 With --baseline, that build's program runs the jobs too, and must write the same bytes."""
 import argparse
 import contextlib
@@ -136,12 +137,13 @@ def write_input(name: str, scale: float) -> None:
         return
     if name == "docs":
         write_input("text", scale)
-        Path(name).mkdir()
-        run("split", "-l", DOCUMENT_LINES, "-a", 5, "-d", "text", "docs/d")
-        return
-    rows, query, form = INPUTS[name]
-    run("duckdb", "-bail", "-c", f"{MACROS} {WORDS} copy (select {query.replace('ROWS', str(int(rows * scale)))}) "
-                                 f"to '{name}' (format csv, {form})")
+        Path("docs.new").mkdir(exist_ok=True)
+        run("split", "-l", DOCUMENT_LINES, "-a", 5, "-d", "text", "docs.new/d")
+    else:
+        rows, query, form = INPUTS[name]
+        run("duckdb", "-bail", "-c", f"{MACROS} {WORDS} copy (select {query.replace('ROWS', str(int(rows * scale)))}) "
+                                     f"to '{name}.new' (format csv, {form})")
+    Path(f"{name}.new").rename(name)
 
 
 def own_command(build: Path, options: str, output: str) -> list[object]:
@@ -162,8 +164,12 @@ def result(output: str) -> bytes:
 def compare(row: str, args: argparse.Namespace, settings: Settings) -> list[str]:
     job = JOBS[row]
     names = [word for word in job.options.split() if word in INPUTS or word == "docs"]
-    for name in names:
-        write_input(name, settings.scale)
+    kept = args.out / f"classic-{settings.scale:g}"
+    kept.mkdir(parents=True, exist_ok=True)
+    for name in (name for name in names if not Path(name).exists()):
+        with contextlib.chdir(kept):
+            write_input(name, settings.scale)
+        run("cp", "-r", kept / name, name)
     run("sh", "-c", f"sync .; find {' '.join(names)} -type f -exec cat {{}} + >/dev/null")
     commands = {"own": own_command(settings.build, job.options, "own"), "peer": peer_command(job.peer)}
     if args.baseline:
