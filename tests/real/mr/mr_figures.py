@@ -50,6 +50,12 @@ class Tables(JobCase):
         self.assertEqual(result.count(b"\n"), 70000)
         self.assertTrue(result == pairs.encode())
 
+    def test_the_combiner_distinct_keeps_long_pairs_once_and_in_order(self):
+        values = "b", "z" * 65536, "a", "z" * 70000, "y" * 65535, "c"
+        pairs = "".join(f"{key}\t{value}\n" for key in ("k", "l" * 65533, "m" * 70000) for value in values)
+        write("in", pairs * 2)
+        self.assertTrue(self.job("--map=identity", "--combine=distinct", "--reduce=cat") == pairs.encode())
+
     def test_a_small_job_does_not_need_address_space_for_all_its_memory(self):
         limited = "prlimit", f"--as={1 << 30}", QFS
         if subprocess.run([*limited, "--version"], capture_output=True, check=False).returncode:
