@@ -25,14 +25,14 @@ sort. With only *--where* or *--columns*, it copies the selected rows in their o
 	Treat the first record of each file as a header. A mapper that is a shell command gets the header at the start of
 	every split. A built-in mapper or one in C does not get it as a row.
 
-*--type* _COLUMN_=*text*|*number*|*time*[:_FORMAT_]
+*--type* _COLUMN_=*text*|*number*|*time*[:_FORMAT_[@_YEAR_][@_ZONE_]]
 	Say how a column sorts and compares; see *Types*. It may be repeated.
 
 *--fill-rows*
 	Give a row that is shorter than the header empty cells at its end.
 
 *--comment* _C_
-	Leave out the lines that start with this character.
+	Leave out the lines that start with this character. Quotes have no meaning in such a line.
 
 *--columns* _LIST_
 	Give a built-in mapper only these columns, by name or number.
@@ -164,7 +164,7 @@ summary, a join, sorted groups and the mapper identity compare in Unicode's form
 |  Spaces around a key
 :  They are dropped, unless they are inside its quotes.
 |  Oslo and OSLO, or 1 and 01
-:  These are different keys.
+:  These are different keys. With a *--type*, equal numbers or times are one key.
 |  A separator inside quotes, without *--input-format csv*
 :  The job fails if it uses that field.
 |  An unclosed quote, or text after a closing one
@@ -183,7 +183,7 @@ A bad row fails a job that uses columns, unless *--skip-bad* leaves it out.
 |  A separator after the last column
 :  It is ignored if every row has one.
 |  A last row with a label such as Total
-:  It is bad if this job or a later one of the chain could add it to other rows.
+:  It is bad if this job or a later one of the chain could add it to other rows, or if a sort by another column has *--limit*.
 |  A NUL
 :  The row is bad.
 |  A used cell that is not UTF-8 or lacks its type
@@ -193,7 +193,7 @@ A bad row fails a job that uses columns, unless *--skip-bad* leaves it out.
 |  A row that equals a header of several names
 :  It is left out. If all names are numbers, the job fails.
 |  A row that equals a header of one name
-:  It is data with *--type* 1=text, and is left out with another type. Otherwise the job fails.
+:  It is data if its column has the *--type* text, and is left out with another type. Otherwise the job fails.
 |  Several names of the header in another order or case
 :  The job fails.
 |  Files with different headers
@@ -203,11 +203,21 @@ A bad row fails a job that uses columns, unless *--skip-bad* leaves it out.
 
 ## Types
 
-*--type* applies to sort keys, conditions, periods, *min* and *max*. A _FORMAT_ has the conversions of *strptime*(3), except
-%Z and weeks. If it has a day or month but no year, the year follows it after an @. A join takes no *--type*.
+*--type* applies to keys, sort keys, conditions, periods, *distinct*, *min* and *max*. A _FORMAT_ has the conversions of
+*strptime*(3), except %Z, %s, %n, %t and weeks. After a point, comma or colon, %f reads a fraction of a second, which a cell may
+omit. If the format has a day or month but no year, the year follows it after an @.
 
 A cell must have all four digits of %Y, and both digits of conversions that touch, as in %m%d. A period needs a
 _FORMAT_ that has its day or month.
+
+A _ZONE_ is a name from /usr/share/zoneinfo, which each host must have. A row is bad if the clocks of that zone skip or
+repeat its time. Periods are still in UTC, and so is the value of a condition unless it is written like the cells.
+
+A key is printed in one spelling. For example, 5.0 and 5e0 become 5, and the format %m/%d/%Y prints 1/2/2024 as
+01/02/2024. A time without a _FORMAT_ becomes 2024-05-31T06:15:00Z, or only its date at midnight.
+
+In a join, a name applies to each table that has it, and a number counts the joined columns. A column of *--on* without a type
+takes that of its partner.
 
 [[ *Cells*
 :[ *Type*
@@ -223,6 +233,8 @@ _FORMAT_ that has its day or month.
 :  month=time:%Y-%m
 |  Jan 9 15:11:00, as in syslog
 :  '1=time:%b %d %T@2024'
+|  2024-12-31 08:15:00.25 ET
+:  'ts=time:%F %T.%f ET@America/New\_York'
 
 ## Chains
 
@@ -297,7 +309,7 @@ Conditions, periods, *min*, *max* and the sort option t read these times without
 |  Two numbers
 :  They are compared as plain numbers, whatever their units. Only the sort option t converts them.
 |  The date 240531, or the zone CST, ET or Europe/Paris
-:  The time is uncertain, so the row is bad.
+:  The time is uncertain, so the row is bad. Give a _FORMAT_ or _ZONE_; see *Types*.
 |  A date where a time of day is needed
 :  The row is bad.
 |  A column that mixes units, such as seconds and milliseconds
@@ -374,7 +386,7 @@ makes its row bad. Without it, an ambiguous number fails the job, even with *--s
 |  1.234 in a file with semicolons, or if the job reads a decimal comma anywhere
 :  It is ambiguous, unless its column has a number such as 2.5.
 |  5% or $5
-:  It is 5 if every number of the column has that sign. Different signs fail the job.
+:  It is 5. The job fails if the numbers that it uses from one column differ in such a sign.
 
 An ambiguous number stays ambiguous if a job merely copies it. A later job that reads it as a number then fails in
 the same way, whether it is in the same chain or reads the saved result. The counter table\_numbers\_in\_doubt marks

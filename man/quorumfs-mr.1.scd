@@ -432,9 +432,8 @@ could contain ../ or a slash.
 A resumed job keeps its finished reduce tasks, and map outputs stay in *--workdir* for at least ten minutes. A changed
 mapper or combiner reruns all tasks, and a changed reducer the reduce tasks.
 
-You can resume a job that the previous release has started. If it computes totals, its tasks run again. There is one
-exception: that release sometimes ran two jobs of a chain as one, such as a join and its summary. Such a job cannot
-be resumed, and nor can any older job. Cancel it, and start it again.
+After an upgrade, a resumed job may run its tasks again. If *--resume* refuses a job of another release, cancel that job and
+start it again.
 
 If two running jobs have the same output, only the first to finish succeeds. If several jobs with that output have stopped,
 only the one that has come furthest is kept. It is removed when another job succeeds, when its input changes, or when space

@@ -110,16 +110,31 @@ static bool groups_by_cells(const struct program_context *task, bool has_value)
     return f->input == MR_IN_CSV || (mr__reads_lines(f) && (has_value || f->table.columns || f->text.header));
 }
 
-/* Returns the fields of a key in the form of key_text.h. */
-static struct slice key_of_cells(const struct format *f, struct dialect d, struct slice fields, struct buf *out)
+/* Returns a field of the key, from 0, in the form of key_text.h and the spelling of its type. */
+static struct slice key_cell(struct mr_ctx *c, struct dialect d, uint32_t index, struct slice field, struct buf *space)
+{
+    struct context *x = container_of(c, struct context, pub);
+    struct slice cell = mr__key_text(x->c->format, d, field, space);
+    if (!x->rows || !x->rows->types->n) return cell;
+    bool is_selected = index < x->selection->count;
+    if (!mr__rows_spell(x->rows, is_selected ? x->selection->columns[index] : index + 1, MR_SPELL_GROUP, &cell,
+                        is_selected ? mr__selection_after(x->selection, index) : (struct slice){0}))
+        mr__context_refuse_row(x);
+    return cell;
+}
+
+static bool has_failed(struct mr_ctx *c) { return container_of(c, struct context, pub)->failed; }
+
+static struct slice key_of_cells(struct mr_ctx *c, struct dialect d, struct slice fields, struct buf *out)
 {
     struct buf space = {0};
-    if (f->key_fields == 1) return mr__key_text(f, d, fields, out);
+    uint32_t index = 0;
+    if (mr__context_task(c)->format->key_fields == 1) return key_cell(c, d, 0, fields, out);
     buf_reserve(out, 1);
     for (size_t at = 0, n; at <= fields.n; at += n + 1) {
         n = mr__fields_length(d, slice_after(fields, at), 1);
         if (at) put_u8(out, d.separator);
-        put_bytes(out, mr__key_text(f, d, slice_sub(fields, at, n), &space));
+        put_bytes(out, key_cell(c, d, index++, slice_sub(fields, at, n), &space));
     }
     buf_free(&space);
     return buf_slice(out);
@@ -135,7 +150,7 @@ static int map_csv_fields(struct mr_ctx *c, const struct format *f, struct slice
     for (uint32_t i = 0; i < f->key_fields && more && ok; i++) {
         size_t n = mr__fields_length(d, rest, 1);
         struct slice field = slice_of(rest.p, n);
-        field = groups ? mr__key_text(f, d, field, &space) : mr__fields_unquote(d, field, &space);
+        field = groups ? key_cell(c, d, i, field, &space) : mr__fields_unquote(d, field, &space);
         ok = mr__find(field, '\t') == field.n;
         if (!ok) c->fail(c, "the key field '%s' contains a TAB; use --app summary --by COLUMNS, which quotes it", text_show(field).text);
         if (i) put_u8(&key, '\t');
@@ -144,7 +159,7 @@ static int map_csv_fields(struct mr_ctx *c, const struct format *f, struct slice
         rest = slice_after(rest, n + more);
     }
     bool is_cell = more && mr__fields_count(d, rest) == 1;
-    ok = ok && !mimics_number(c, d, rest);
+    ok = !has_failed(c) && !mimics_number(c, d, rest);
     if (is_cell) rest = mr__fields_unquote(d, rest, &space);
     ok = ok && !lacks_summand(c, buf_slice(&key), more);
     if (ok) emit_cells(c, key.n ? buf_slice(&key) : slice_str(""), rest, is_cell);
@@ -182,9 +197,9 @@ static int identity_map(struct mr_ctx *c, const struct mr_record *r)
         if (lacks_summand(c, key, key.n < line.n) || mimics_number(c, d, value)) return 1;
         bool is_cell = key.n < line.n && (d.csv ? mr__fields_count(d, value) == 1 : value.n == 0);
         if (key.n + 1 == line.n && !mr__writes_csv(f) && is_first_notice(c)) mr__warn_of_dropped_tab(mr__context_task(c));
-        key = groups_by_cells(mr__context_task(c), key.n < line.n) ? key_of_cells(f, d, key, &key_space)
+        key = groups_by_cells(mr__context_task(c), key.n < line.n) ? key_of_cells(c, d, key, &key_space)
                                                                    : mr__fields_unquote(d, key, &key_space);
-        emit_cells(c, key, is_cell ? mr__fields_unquote(d, value, &value_space) : value, is_cell);
+        if (!has_failed(c)) emit_cells(c, key, is_cell ? mr__fields_unquote(d, value, &value_space) : value, is_cell);
         buf_free(&key_space);
         buf_free(&value_space);
     }

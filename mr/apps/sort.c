@@ -102,14 +102,12 @@ static struct slice select_key(struct sorting *s, const struct sort_key *key, st
     return text;
 }
 
-/* The options of a key override the type of its column. */
 static const struct mr_type *type_of_key(const struct sorting *s, const struct sort_key *key, uint32_t flags)
 {
     const struct context *x = s->context;
     uint32_t field = key->from.field;
-    if (!x->rows->types->n || !(mr__sorts_plainly(flags) || mr__sorts_by_value(flags))) return NULL;
-    if (key->from.character > 1 || key->to.character) return NULL;
-    return mr__type_of(x->rows->types, field <= x->selection->count ? x->selection->columns[field - 1] : field);
+    if (!x->rows->types->n || key->from.character > 1 || key->to.character) return NULL;
+    return mr__type_of_key(x->rows->types, field <= x->selection->count ? x->selection->columns[field - 1] : field, flags);
 }
 
 /* Further fields of the key decide between equal cells. */
@@ -145,13 +143,14 @@ static void append_key(struct sorting *s, const struct sort_key *key, uint32_t f
     mr__collator_append_key(c, (size_t)(key - s->format->order.keys), flags, cell);
 }
 
-/* Different texts such as 1 and 01 may have one value, and unique must keep both. */
+/* Different texts such as 1 and 01 may have one value, and unique must keep both unless a type makes them equal. */
 static void append_spellings(struct sorting *s, struct slice line)
 {
     const struct order_format *order = &s->format->order;
     if (s->context->fields) line = buf_slice(s->context->fields);
     for (const struct sort_key *k = order->keys; k < order->keys + order->keys_n; k++)
-        if (mr__sorts_by_value(k->flags)) mr__collator_append(&s->collator, 0, mr__collator_select(&s->collator, k, line));
+        if (mr__sorts_by_value(k->flags) && !type_of_key(s, k, k->flags))
+            mr__collator_append(&s->collator, 0, mr__collator_select(&s->collator, k, line));
 }
 
 static bool is_refused(struct sorting *s)

@@ -34,9 +34,16 @@ static bool is_broken(const struct csv_scan *s)
            mr__quote_is_broken(s->dialect, slice_of(s->text, s->length), s->opened, s->closed);
 }
 
+/* The vector scan would take the quotes of a comment for those of fields. */
+static struct slice before_comments(struct dialect d, struct slice text)
+{
+    const uint8_t *lf = d.comment && text.n ? memmem(text.p, text.n, (uint8_t[]){'\n', d.comment}, 2) : NULL;
+    return slice_of(text.p, mr__starts_comment(d, text) ? 0 : lf ? (size_t)(lf - text.p) : text.n);
+}
+
 size_t mr__csv_scan(struct csv_scan *s)
 {
-    struct slice own = slice_of(s->text, min_u64(s->length, s->limit - 1));
+    struct slice own = before_comments(s->dialect, slice_of(s->text, min_u64(s->length, s->limit - 1)));
     size_t complete = mr__can_scan(s->dialect) ? mr__scan_records(s->dialect, own, &s->quotes_line_end) : 0,
            next_lf = 0;
     s->fault = CSV_VALID;
@@ -49,6 +56,8 @@ size_t mr__csv_scan(struct csv_scan *s)
             s->opened == at + 1 && s->text[at] != '\n' ? NULL : memrchr(s->text + at, '\n', s->opened - at);
         if (lf) complete = (size_t)(lf - s->text) + 1;
         if (s->opened == s->length) return s->at_end ? s->length : complete;
+        s->closed = s->opened;
+        if (mr__starts_comment(s->dialect, slice_of(s->text + complete, 1))) continue;
         s->closed = mr__closing_quote(s->dialect, slice_of(s->text, s->length), s->opened);
         if (next_lf <= s->opened) next_lf = find(s, s->opened, s->length, '\n');
         if (is_broken(s)) {

@@ -34,7 +34,9 @@ int mr__diagnose_separator(const struct format *f, const char *path, struct slic
 {
     if (!f->table.layout.finds_separator || mr__fields_count(mr__input_dialect(f), record) > 1) return 0;
     for (const char *other = ",;\t|"; *other; other++) {
-        if (mr__fields_count((struct dialect){(uint8_t)*other, true, f->table.escape, false}, record) == 1) continue;
+        if (mr__fields_count((struct dialect){.separator = (uint8_t)*other, .csv = true, .escape = f->table.escape},
+                             record) == 1)
+            continue;
         buf_printf(why,
                    "the first record of %s has only one field; give %s--field-separator '%s', or '%s' if the file has "
                    "one column",

@@ -49,6 +49,7 @@ bool mr__has_broken_quote(struct dialect d, struct slice record)
 size_t mr__csv_record_end(struct dialect d, struct slice text)
 {
     size_t end = mr__find(text, '\n');
+    if (mr__starts_comment(d, text)) return end;
     for (size_t at = 0; (at = find_from(slice_of(text.p, end), at, '"')) < end; at++) {
         if (at > 0 && !mr__borders_field(d, text.p[at - 1])) continue;
         size_t open = at;

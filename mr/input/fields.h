@@ -8,14 +8,20 @@
 
 struct dialect {
     uint8_t separator;
-    bool csv;       /* fields may be quoted */
-    uint8_t escape; /* inside quotes, it makes a quote or itself data; 0: none */
-    bool blanks;    /* a TAB may also border a quoted field */
+    bool csv;        /* fields may be quoted */
+    uint8_t escape;  /* inside quotes, it makes a quote or itself data; 0: none */
+    bool blanks;     /* a TAB may also border a quoted field */
+    uint8_t comment; /* a record that starts with it has no fields, and ends with its line; 0: none */
 };
 
 static inline bool mr__borders_field(struct dialect d, uint8_t byte)
 {
     return byte == d.separator || (d.blanks && byte == '\t');
+}
+
+static inline bool mr__starts_comment(struct dialect d, struct slice text)
+{
+    return d.comment && text.n && text.p[0] == d.comment;
 }
 
 #define MR_TABS        ((struct dialect){.separator = '\t'})

@@ -94,9 +94,11 @@ static const char *check_cells(const struct job *j)
     if (mr__rules(f)->fills_rows && (!f->text.header || !mr__program_is_built_in(j->map)))
         return "--fill-rows applies only to a built-in mapper with --header";
     bool compares = f->order.keys_n ? f->order.by_mapper : mr__program_is_built_in(j->map) && mr__has_cells(f);
-    if (mr__rules(f)->types.n && (!compares || t->join.kind || t->summary > MR_SUMMARY_COUNT))
-        return "--type applies only to a summary, a filter, sorted groups and --app sort; with a join, it belongs "
-               "after --then";
+    if (mr__rules(f)->types.n && !compares)
+        return "--type applies only to a built-in mapper that reads a table, and with --sort-key only to the mapper "
+               "sort";
+    if (mr__rules(f)->types.n && j->combine && strcmp(j->combine, j->reduce) != 0 && t->summary > MR_SUMMARY_COUNT)
+        return "--type does not apply to a combiner for another reducer; omit --combine";
     return NULL;
 }
 

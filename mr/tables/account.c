@@ -1,7 +1,7 @@
 /* account.c - see account.h.
  *
  * An encoded account is u64 rows read; u8 a row had data; u64 rows used of the other table; and for each cause a u64
- * count and, unless that is 0, an example. The rest is evidence about columns, each u32 column, role, sign; u8 enum
+ * count and, unless that is 0, an example. The rest is evidence about columns, each u32 column, role, form; u8 enum
  * mr_shows, with the further bits of mr/tables/rows.h; and an example. A column of 0 introduces a
  * tally instead: u8 enum mr_tally_kind, u32 index, u64 count and an example. An example is u32 task, file in the
  * task; u64 offset; and text16 cell. */
@@ -151,7 +151,7 @@ static void code_evidence(struct codec c, struct mr_evidence *e)
     code_u32(c, e->column);
     if (e->column == 0) return;
     code_u32(c, e->role);
-    code_u32(c, e->sign);
+    code_u32(c, e->form);
     code_u8(c, e->shows);
     code_example(c, &e->example);
     codec_expect(c, !(e->shows & MR_SHOWS_BOTH) || mr__is_number(slice_str(e->example.cell)));

@@ -37,8 +37,8 @@ struct mr_example {
 /* What a task has seen of the numbers in one column of a file. Only all splits together decide what 1.234 means. */
 struct mr_evidence {
     uint32_t column;           /* of the file */
-    uint32_t role;             /* is the same for the columns of all files that are read as one */
-    uint32_t sign;             /* the code point that all its numbers have, or 0 */
+    uint32_t role;             /* 0, unless it is the evidence of forms.h */
+    uint32_t form;             /* likewise */
     uint8_t shows;             /* enum mr_shows */
     struct mr_example example; /* for MR_SHOWS_BOTH */
 };

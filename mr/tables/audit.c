@@ -149,11 +149,6 @@ static bool explain_ambiguity(const struct mr_audit *audit, struct buf *why)
     return true;
 }
 
-static const char *file_name(const struct mr_audit *audit, const struct mr_evidence *e)
-{
-    return mr__input_name(&audit->plan->files[file_of(audit->plan, e->example.place)]);
-}
-
 bool mr__audit_copies_doubt(const struct mr_audit *audit)
 {
     const unsigned doubt = MR_COPIES_COMMA | MR_COPIES_BOTH;
@@ -163,23 +158,6 @@ bool mr__audit_copies_doubt(const struct mr_audit *audit)
         if ((gather(audit, columns, e) & doubt) == doubt) break;
     omap_free(columns);
     return e || reads_saved_doubt(audit);
-}
-
-static bool explain_signs(const struct mr_audit *audit, struct buf *why)
-{
-    enum { ROLES = 2 * MR_QUERY_ITEMS_MAX };
-    const struct mr_evidence *first[ROLES] = {0}, *e;
-    for (struct cursor c = {0}; (e = next_evidence(audit, &c));) {
-        if (!(e->shows & MR_SHOWS_NUMBER) || e->role >= ROLES) continue;
-        if (!first[e->role]) first[e->role] = e;
-        if (first[e->role]->sign == e->sign) continue;
-        buf_printf(why,
-                   "the numbers in column %u of %s and those of %s differ in a currency or percent sign; give "
-                   "all files the same sign",
-                   e->column, file_name(audit, e), file_name(audit, first[e->role]));
-        return true;
-    }
-    return false;
 }
 
 /* ---- JSON Lines ---- */
@@ -343,8 +321,7 @@ int mr__audit_check(const struct mr_audit *audit, struct buf *why)
     bool is_complete = mr__audit_total(audit, &total);
     bool is_useless = is_complete && (explain_unknown_path(audit, &total, why) || explain_no_rows(audit, &total, why));
     mr__account_clear(&total);
-    if (is_useless || explain_forms(audit, why)) return -ECANCELED;
-    return explain_ambiguity(audit, why) || explain_signs(audit, why) ? -ECANCELED : 0;
+    return is_useless || explain_forms(audit, why) || explain_ambiguity(audit, why) ? -ECANCELED : 0;
 }
 
 static void put_example(const struct mr_audit *audit, const struct mr_account *total, enum mr_cause cause,

@@ -295,6 +295,38 @@ int mr__selection_open(const char *option, struct selection *s, struct dialect d
     return add_columns(s, list, 0, header, path, why);
 }
 
+uint32_t mr__find_column(struct slice name, struct dialect d, struct slice header)
+{
+    struct selection selection;
+    struct buf unused = {0};
+    if (name.n == 0) return 0;
+    char *list = mr__str(name);
+    int rc = mr__selection_open("", &selection, d, list, header, "", &unused);
+    uint32_t column = rc == 0 && selection.count == 1 ? selection.columns[0] : 0;
+    mr__selection_free(&selection);
+    buf_free(&unused);
+    free(list);
+    return column;
+}
+
+void mr__put_assignment(struct dialect d, struct slice header, uint32_t column, struct slice value, struct buf *out)
+{
+    struct buf item = {0}, space = {0};
+    struct slice name = text_trim(mr__drop_padded_quotes(d, mr__fields_at(d, header, column, &space)));
+    if (mr__find(name, ',') < name.n || mr__find(name, '=') < name.n)
+        mr__put_quoted(MR_COMMAS, "", name, &item);
+    else
+        put_bytes(&item, name);
+    if (mr__find_column(buf_slice(&item), d, header) != column) {
+        buf_clear(&item);
+        buf_printf(&item, "%u", column);
+    }
+    buf_printf(&item, "=%.*s", (int)value.n, value.p);
+    buf_printf(out, "%s", text_word((const char *)item.p).text);
+    buf_free(&item);
+    buf_free(&space);
+}
+
 const char *mr__selection_option(const struct format *f)
 {
     if (mr__sorts_groups(f)) return "--by, --sort-key or --columns";
@@ -332,6 +364,14 @@ bool mr__selection_apply(struct selection *s, struct slice *record)
     }
     *record = buf_slice(&s->out);
     return true;
+}
+
+uint32_t mr__selection_skip(const struct selection *s, uint32_t position)
+{
+    uint32_t column = 0;
+    for (size_t i; position; position -= i == s->count)
+        for (i = 0, column++; i < s->count && s->columns[i] != column;) i++;
+    return column;
 }
 
 struct slice mr__selection_after(const struct selection *s, size_t index)

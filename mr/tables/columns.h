@@ -59,14 +59,20 @@ struct selection {
  * selection in either case. */
 int mr__selection_open(const char *option, struct selection *s, struct dialect d, const char *list, struct slice header,
                        const char *path, struct buf *why);
-/* The same for --columns, or for the --by and --compute of a summary. A key such as hour:ts selects the column ts,
+/* Returns the one column that a name or number selects, or 0. */
+uint32_t mr__find_column(struct slice name, struct dialect d, struct slice header);
+/* Appends a word for the shell that starts with a name or number which selects the column, and an equals sign. */
+void mr__put_assignment(struct dialect d, struct slice header, uint32_t column, struct slice value, struct buf *out);
+/* Resolves --columns, or the --by and --compute of a summary. A key such as hour:ts selects the column ts,
  * unless a column has that whole name. */
 int mr__selection_of_job(const struct format *f, struct selection *s, struct dialect d, struct slice header,
                          const char *path, struct buf *why);
 const char *mr__selection_option(const struct format *f);
 /* Replaces a record with its selected fields, which are valid until the next call. Returns false if it lacks one. */
 bool mr__selection_apply(struct selection *s, struct slice *record);
-/* Returns the fields of that record which follow the selected one at `index`. */
+/* Returns the column that has this position among those that are not selected. Both count from 1. */
+uint32_t mr__selection_skip(const struct selection *s, uint32_t position);
+/* Returns the fields of the last record which follow the selected one at `index`. */
 struct slice mr__selection_after(const struct selection *s, size_t index);
 void mr__selection_free(struct selection *s);
 

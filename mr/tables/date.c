@@ -333,7 +333,7 @@ INLINE enum mr_time_fault read_count(struct slice text, struct count n, struct m
         n.billionths = (n.whole % 1000 * NS_PER_S + n.billionths) / 1000;
     int64_t minutes = (int64_t)(n.whole / 60), ns = (int64_t)(n.whole % 60 * NS_PER_S + n.billionths);
     if (n.is_negative) minutes = -minutes - (ns > 0);
-    out->minutes = (days_before(1970, 1) + 1) * DAY_MINUTES + minutes;
+    out->minutes = MR_1970_MINUTES + minutes;
     out->ns = n.is_negative && ns ? 60 * (int64_t)NS_PER_S - ns : ns;
     out->form = is_early ? MR_TIME_EARLY : MR_TIME_SECONDS + unit;
     if (n.digits || n.billionths) out->unit = (uint8_t)(MR_TIME_SECONDS + unit);
@@ -495,12 +495,13 @@ const char *mr__time_fault_text(enum mr_time_fault fault)
         [MR_TIME_AMBIGUOUS] = "is not a time that has one meaning as a date or as a count since 1970; write it as "
                               "2024-05-31 or 2024-05-31T08:15",
         [MR_TIME_BAD_CLOCK] = "is not a time, because its time of day is invalid",
-        [MR_TIME_BAD_ZONE] = "is not a time with a certain zone; write the zone as an offset, as in --map 'sed "
-                             "s/CST/-0600/' --reducers 0 --then, or drop that field with --columns LIST --then",
+        [MR_TIME_BAD_ZONE] = "is not a time with a certain zone; give the zone, as in --type 'NAME=time:%F %T "
+                             "CST@America/Chicago', or drop that field with --columns LIST --then",
         [MR_TIME_CUT] = "is not a time, because the line ends before its closing bracket",
         [MR_TIME_NO_CLOCK] = "has no time of day; use day: or month: and compare it with dates alone, or name the next "
                              "column too, as in hour:DATE..TIME",
-        [MR_TIME_NO_DAY] = "lacks the day or month that its period needs"};
+        [MR_TIME_NO_DAY] = "lacks the day or month that its period needs",
+        [MR_TIME_CLOCK_CHANGE] = "falls into a change of the clocks, so it occurs twice or never in its zone"};
     check(fault != MR_TIME_VALID);
     return texts[fault];
 }

@@ -8,7 +8,8 @@
 
 #include "base/base.h"
 
-#define MR_DAY_NS ((__int128)24 * 60 * 60 * NS_PER_S)
+#define MR_DAY_NS       ((__int128)24 * 60 * 60 * NS_PER_S)
+#define MR_1970_MINUTES (865566L * 24 * 60) /* the `minutes` of its start */
 
 /* The numbers of one form have the order of their times. */
 enum mr_time_form {
@@ -40,13 +41,14 @@ struct mr_time {
 
 enum mr_time_fault {
     MR_TIME_VALID,
-    MR_TIME_UNKNOWN,   /* It has no form of a time. */
-    MR_TIME_AMBIGUOUS, /* a number such as 240531 */
-    MR_TIME_BAD_CLOCK, /* a date and then 25:00 */
-    MR_TIME_BAD_ZONE,  /* CST, which has several meanings, or -10, which may be another column */
-    MR_TIME_CUT,       /* Its closing bracket is missing. */
-    MR_TIME_NO_CLOCK,  /* for a caller that needs a time of day, if `is_date` is set */
-    MR_TIME_NO_DAY,    /* for a period that the format of a type lacks */
+    MR_TIME_UNKNOWN,      /* It has no form of a time. */
+    MR_TIME_AMBIGUOUS,    /* a number such as 240531 */
+    MR_TIME_BAD_CLOCK,    /* a date and then 25:00 */
+    MR_TIME_BAD_ZONE,     /* CST, which has several meanings, or -10, which may be another column */
+    MR_TIME_CUT,          /* Its closing bracket is missing. */
+    MR_TIME_NO_CLOCK,     /* for a caller that needs a time of day, if `is_date` is set */
+    MR_TIME_NO_DAY,       /* for a period that the format of a type lacks */
+    MR_TIME_CLOCK_CHANGE, /* The zone of a type skips or repeats it. */
 };
 
 /* Reads the time that fills `cell`. It may continue in the first words of `rest`, which may be NULL. */

@@ -1,4 +1,4 @@
-/* forms.c - see forms.h. As evidence, a form has a role above those of numbers, and stands in the place of the sign. */
+/* forms.c - see forms.h. As evidence, a form has a role above those of numbers. */
 #include "mr/tables/forms.h"
 
 #include <stdlib.h>
@@ -22,7 +22,7 @@ void mr__forms_add(struct mr_forms *f, uint32_t slot, uint32_t form, struct slic
     *seen = *seen ? MR_FORMS_DIFFER : form;
     struct mr_evidence e = {.column = f->place ? HAS_PLACE : HAS_NO_PLACE,
                             .role = FIRST_ROLE + slot,
-                            .sign = form,
+                            .form = form,
                             .example = mr__example(f->place ? *f->place : (struct mr_place){0}, cell)};
     if (f->account) buf_append(&f->account->evidence, &e, sizeof e);
 }
@@ -47,7 +47,7 @@ static void put_type_advice(const struct format *f, size_t index, struct buf *wh
     size_t field = mr__summarizes(f) ? index : index < f->order.keys_n ? f->order.keys[index].from.field : 0;
     if (mr__summarizes(f) && field > q->keys_n)
         field = field - q->keys_n <= q->figures_n ? q->keys_n + q->figures[field - q->keys_n - 1].value + 1 : 0;
-    if (!field || f->table.join.kind || !(mr__summarizes(f) || f->order.by_mapper)) {
+    if (!field || !(mr__summarizes(f) || f->order.by_mapper)) {
         buf_printf(why, "; correct the column, or add the option t for times or b for the order of text, as in NAME:t");
         return;
     }
@@ -82,6 +82,8 @@ static void explain(const struct format *f, const struct mr_evidence *first, con
                           "dates, or name a placeholder with --missing",
         [MR_TRAIT_ZONE] = "and only one of these times is followed by a number that can be a zone; drop that field "
                           "with --columns LIST --then",
+        [MR_TRAIT_SIGN] = "which differ in a currency or percent sign and have no common order or sum; a sign is read "
+                          "only if every number has it, so give all of them the same sign",
         [MR_TRAIT_HOUR] = "which may be a date with its hour or a count of seconds, and no other row shows which; "
                           "write it as 2024-05-31T08:00",
         [MR_TRAIT_AMOUNT] = "and a number after that time which may be its zone or an amount; write a zone with two "
@@ -89,7 +91,10 @@ static void explain(const struct format *f, const struct mr_evidence *first, con
                             "--columns LIST --then",
         [MR_TRAIT_TEXT] = "which looks like an amount, but is no number such as 12 or -0.5"};
     uint32_t slot = first->role - FIRST_ROLE;
-    buf_printf(why, "the column of %s has ", options[slot / MR_TRAITS % MR_USES]);
+    if (slot % MR_TRAITS == MR_TRAIT_SIGN)
+        buf_printf(why, "a column has ");
+    else
+        buf_printf(why, "the column of %s has ", options[slot / MR_TRAITS % MR_USES]);
     if (first != other) buf_printf(why, "both '%s' and ", text_show(slice_str(first->example.cell)).text);
     buf_printf(why, "'%s', %s", text_show(slice_str(other->example.cell)).text, problems[slot % MR_TRAITS]);
     if (slot % MR_TRAITS == MR_TRAIT_KIND || slot % MR_TRAITS == MR_TRAIT_TEXT)
@@ -105,11 +110,11 @@ bool mr__forms_explain(const struct format *f, const struct mr_evidence *all, si
         uint32_t slot = e->role - FIRST_ROLE;
         if (slot >= SLOTS) continue;
         bool must_agree = slot % MR_TRAITS < MR_TRAIT_HOUR;
-        if (!first[slot] || (!must_agree && e->sign == MR_CERTAIN)) first[slot] = e;
-        if (must_agree && first[slot]->sign != e->sign) found = e;
+        if (!first[slot] || (!must_agree && e->form == MR_CERTAIN)) first[slot] = e;
+        if (must_agree && first[slot]->form != e->form) found = e;
     }
     for (size_t slot = 0; !found && slot < SLOTS; slot++)
-        if (slot % MR_TRAITS >= MR_TRAIT_HOUR && first[slot] && first[slot]->sign == MR_DOUBTFUL) found = first[slot];
+        if (slot % MR_TRAITS >= MR_TRAIT_HOUR && first[slot] && first[slot]->form == MR_DOUBTFUL) found = first[slot];
     if (found) explain(f, first[found->role - FIRST_ROLE], found, why);
     *place = found && found->column == HAS_PLACE ? &found->example.place : NULL;
     free((void *)first);

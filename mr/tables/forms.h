@@ -20,6 +20,7 @@ enum mr_trait {
     MR_TRAIT_WIDTH, /* of a number that is compared as text */
     MR_TRAIT_UNIT,  /* of a count since 1970 */
     MR_TRAIT_ZONE,  /* whether the number after a time is read as its zone */
+    MR_TRAIT_SIGN,  /* the currency or percent sign of a number, or its absence */
     /* From here on, a cell is doubtful or certain, and one certain cell decides for its column. */
     MR_TRAIT_HOUR,   /* A count of seconds looks like 2024053108. */
     MR_TRAIT_AMOUNT, /* The amount after a time looks like the zone +2. */

@@ -73,7 +73,7 @@ int mr__grouping_resolve(struct format *f, struct slice header, struct buf *why)
 }
 
 /* A header that is read as a row explains more than its cell does. */
-void mr__grouping_advise(struct mr_rows *rows, const struct mr_column *column, struct slice cell)
+void mr__grouping_advise(struct mr_rows *rows, uint32_t column, struct slice cell)
 {
     if (!mr__has_names(rows->task->format) && rows->place.offset <= strlen("\ufeff") && !(cell.n && cell.p[0] == '"'))
         buf_printf(&rows->problem, "; add --header if this line names the columns");
@@ -99,13 +99,14 @@ static enum mr_period period_of(const struct selection *s, size_t key)
 bool mr__grouping_cell(struct mr_rows *rows, const struct selection *s, size_t key, struct slice cell,
                        struct slice rest, struct buf *out)
 {
-    if (!period_of(s, key)) return put_cell(rows, cell, out);
+    if (!period_of(s, key))
+        return mr__rows_spell(rows, s->columns[key], MR_SPELL_GROUP, &cell, rest) && put_cell(rows, cell, out);
     cell = text_trim(cell);
     if (cell.n == 0) return true;
     enum mr_time_fault fault = mr__rows_period(rows, s, key, cell, rest, out);
     if (!fault) return true;
     mr__rows_blame_time(rows, s->columns[key], cell, fault);
-    mr__grouping_advise(rows, &(struct mr_column){.evidence.column = s->columns[key]}, cell);
+    mr__grouping_advise(rows, s->columns[key], cell);
     return false;
 }
 

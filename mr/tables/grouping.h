@@ -24,6 +24,6 @@ bool mr__grouping_cell(struct mr_rows *rows, const struct selection *s, size_t k
 bool mr__grouping_value(struct context *x, struct slice row, struct buf *space, struct buf *out);
 
 /* Adds a remedy to the problem of a cell in the file's `column`. */
-void mr__grouping_advise(struct mr_rows *rows, const struct mr_column *column, struct slice cell);
+void mr__grouping_advise(struct mr_rows *rows, uint32_t column, struct slice cell);
 
 #endif

@@ -186,7 +186,7 @@ static int check_conditions(const struct format *f, struct buf *why)
 static int check_types(const struct format *f, struct buf *why)
 {
     struct mr_types unused;
-    int rc = mr__types_open(&unused, f, first_header(f), f->table.source, why);
+    int rc = mr__types_open(&unused, f, mr__input_dialect(f), first_header(f), why);
     mr__types_free(&unused);
     return rc;
 }

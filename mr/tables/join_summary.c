@@ -3,6 +3,7 @@
 #include "mr/tables/join_summary.h"
 
 #include <stdlib.h>
+#include <utf8proc.h>
 
 #include "mr/tables/key_text.h"
 #include "mr/tables/summary.h"
@@ -16,12 +17,14 @@ enum { ENTRY_GOOD, ENTRY_BAD };
 struct __attribute__((packed)) stored_cell {
     int64_t units;
     uint32_t text_bytes;
+    uint32_t sign; /* as a form of MR_TRAIT_SIGN; 0: the cell is no number */
     uint8_t scale;
 };
 
 struct source {
     size_t index, column;     /* among the cells, and in the file; both from 0 */
     struct mr_column *number; /* may be NULL */
+    uint32_t sign;            /* that the other table had last */
     bool is_text;             /* A bare field is the text of its cell. */
 };
 
@@ -56,15 +59,12 @@ int mr__join_summary_plan(struct format *f, struct buf *why)
     return rc;
 }
 
-/* The joined rows lack the key of the other table. */
-static uint32_t column_of_other(uint32_t printed, const bool *is_key)
+static uint32_t use_of(const struct mr_query *q, size_t index)
 {
-    uint32_t column = 0;
-    while (printed) printed -= !is_key[column++];
-    return column;
+    return mr__use(MR_USE_FIGURE, q->conditions_n + index - q->keys_n);
 }
 
-struct mr_join_summary *mr__join_summary_new(struct mr_rows *rows, enum mr_join_side side, const bool *is_key)
+struct mr_join_summary *mr__join_summary_new(struct mr_rows *rows, enum mr_join_side side, const struct selection *keys)
 {
     const struct format *f = rows->task->format;
     const struct mr_query *q = f->table.query;
@@ -79,16 +79,19 @@ struct mr_join_summary *mr__join_summary_new(struct mr_rows *rows, enum mr_join_
             s->sources[--others].index = i;
             continue;
         }
-        if (side == MR_JOIN_OTHER) *column = column_of_other(*column - width, is_key);
+        if (side == MR_JOIN_OTHER) *column = mr__selection_skip(keys, *column - width);
         bool is_text = i < q->keys_n ? !selection->periods || !selection->periods[i].period
                                      : q->is_distinct && q->is_distinct[i - q->keys_n];
+        is_text &= !mr__type_spells(mr__type_of(rows->types, *column));
         s->sources[s->own_n++] = (struct source){.index = i, .column = *column - 1, .is_text = is_text};
         if (i < q->keys_n || q->demands[i - q->keys_n] == MR_ANY_TEXT) continue;
         mr__rows_add_column(rows, selection, (uint32_t)i + 1);
-        rows->columns[rows->columns_n - 1].evidence.role = (uint32_t)(q->conditions_n + i - q->keys_n);
+        rows->columns[rows->columns_n - 1].use = use_of(q, i);
+        rows->columns[rows->columns_n - 1].is_deferred = side == MR_JOIN_OTHER;
     }
     for (size_t i = 0; i < s->own_n; i++)
-        s->sources[i].number = mr__rows_column(rows, (uint32_t)s->sources[i].index + 1);
+        if (!mr__type_ranks(mr__type_of(rows->types, (uint32_t)s->sources[i].column + 1)))
+            s->sources[i].number = mr__rows_column(rows, (uint32_t)s->sources[i].index + 1);
     return s;
 }
 
@@ -124,6 +127,8 @@ bool mr__join_summary_entry(struct mr_join_summary *s, struct mr_line line, stru
     buf_clear(out);
     put_u8(out, ENTRY_GOOD);
     for (size_t i = s->own_n; i-- > 0;) {
+        struct mr_column *number = s->sources[i].number;
+        if (number) number->sign = 0;
         if (!read_cell(s, &s->sources[i], line, false)) {
             buf_clear(out);
             put_u8(out, ENTRY_BAD);
@@ -131,7 +136,8 @@ bool mr__join_summary_entry(struct mr_join_summary *s, struct mr_line line, stru
             return !rows->is_ambiguous;
         }
         const struct mr_cell *cell = &s->row->cells[s->sources[i].index];
-        struct stored_cell stored = {cell->term.units, (uint32_t)cell->text.n, cell->term.scale};
+        struct stored_cell stored = {cell->term.units, (uint32_t)cell->text.n, 0, cell->term.scale};
+        if (number && (cell->term.scale != MR_TERM_EMPTY || cell->text.n)) stored.sign = 1 + number->sign;
         buf_append(out, &stored, sizeof stored);
         put_bytes(out, cell->text);
     }
@@ -146,6 +152,23 @@ static bool refuse_match(struct mr_rows *rows, struct slice entry)
     return true;
 }
 
+/* Only the numbers that are used must agree in their signs. */
+static void note_sign(struct mr_join_summary *s, struct source *source, uint32_t sign)
+{
+    const struct mr_cell *cell = &s->row->cells[source->index];
+    char space[MR_FIXED_TEXT_MAX];
+    uint8_t bytes[sizeof sign];
+    struct buf shown = {0};
+    source->sign = sign;
+    if (sign > 1) buf_append(&shown, bytes, (size_t)utf8proc_encode_char((int32_t)sign - 1, bytes));
+    put_bytes(&shown,
+              cell->text.n
+                  ? cell->text
+                  : mr__fixed_print(&(struct fixed_sum){.units = cell->term.units, .scale = cell->term.scale}, space));
+    mr__forms_note(s->row->rows->forms, use_of(s->row->query, source->index), MR_TRAIT_SIGN, sign, buf_slice(&shown));
+    buf_free(&shown);
+}
+
 /* `at` is NULL for a row without a match. */
 static inline void add_joined(struct mr_join_summary *s, const uint8_t *at, struct mr_folder *folder)
 {
@@ -154,6 +177,7 @@ static inline void add_joined(struct mr_join_summary *s, const uint8_t *at, stru
         if (at) memcpy(&stored, at, sizeof stored);
         if (at) at += sizeof stored;
         s->row->cells[s->sources[i].index] = (struct mr_cell){{stored.units, stored.scale}, {at, stored.text_bytes}};
+        if (stored.sign && stored.sign != s->sources[i].sign) note_sign(s, &s->sources[i], stored.sign);
         if (at) at += stored.text_bytes;
     }
     mr__summary_add(s->row, folder);

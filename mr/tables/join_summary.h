@@ -13,8 +13,9 @@
  */
 int mr__join_summary_plan(struct format *f, struct buf *why);
 
-/* Reads one file of a table. `is_key` tells for each of its columns whether --on names it. */
-struct mr_join_summary *mr__join_summary_new(struct mr_rows *rows, enum mr_join_side side, const bool *is_key);
+/* Reads one file of a table. `keys` has its columns of --on. */
+struct mr_join_summary *mr__join_summary_new(struct mr_rows *rows, enum mr_join_side side,
+                                             const struct selection *keys);
 /* `s` may be NULL. */
 void mr__join_summary_free(struct mr_join_summary *s);
 

@@ -71,7 +71,7 @@ static uint8_t usual_separator(const struct format *f)
 
 static struct dialect dialect_with(const struct format *f, uint8_t separator)
 {
-    struct dialect d = mr__input_dialect(f);
+    struct dialect d = mr__record_dialect(f);
     d.separator = separator;
     return d;
 }
@@ -111,7 +111,7 @@ static bool is_rival(const struct reading *best, const struct reading *r)
 
 static bool starts_comment(const struct search *s, size_t at)
 {
-    return mr__rules(s->format)->comment && at < s->text.n && s->text.p[at] == mr__rules(s->format)->comment;
+    return mr__starts_comment(mr__record_dialect(s->format), slice_after(s->text, at));
 }
 
 static void consider(struct search *s, struct walk *w, uint32_t line)

@@ -4,7 +4,6 @@
 #include <stdlib.h>
 
 #include "mr/tables/columns.h"
-#include "mr/tables/key_text.h"
 #include "mr/util.h"
 
 /* The parts keep their quotes. `column` is empty unless the item has the form COLUMN=TEXT. */
@@ -25,28 +24,13 @@ static bool next_item(struct slice *list, struct item *item)
     return true;
 }
 
-/* Returns 0 unless `name` selects one column. */
-static uint32_t find_column(struct slice name, struct dialect d, struct slice header)
-{
-    struct selection selection;
-    struct buf unused = {0};
-    if (name.n == 0) return 0;
-    char *list = mr__str(name);
-    int rc = mr__selection_open("--missing", &selection, d, list, header, "", &unused);
-    uint32_t column = rc == 0 && selection.count == 1 ? selection.columns[0] : 0;
-    mr__selection_free(&selection);
-    buf_free(&unused);
-    free(list);
-    return column;
-}
-
 struct mr_missing *mr__missing_new(const char *list, struct dialect d, struct slice header)
 {
     struct slice rest = slice_str(list ? list : "");
     struct buf space = {0};
     struct mr_missing *m = xcalloc(1, sizeof *m);
     for (struct item item; next_item(&rest, &item);) {
-        uint32_t column = find_column(item.column, d, header);
+        uint32_t column = mr__find_column(item.column, d, header);
         put_u32(&m->markers, column);
         put_slice32(&m->markers, text_trim(mr__fields_unquote(MR_COMMAS, column ? item.text : item.whole, &space)));
     }
@@ -84,33 +68,16 @@ void mr__missing_put_columns(const char *list, struct buf *out)
     }
 }
 
-void mr__missing_put_item(struct dialect d, struct slice header, uint32_t column, struct slice cell, struct buf *out)
-{
-    struct buf item = {0}, space = {0};
-    struct slice name = text_trim(mr__drop_padded_quotes(d, mr__fields_at(d, header, column, &space)));
-    if (mr__find(name, ',') < name.n || mr__find(name, '=') < name.n)
-        mr__put_quoted(MR_COMMAS, "", name, &item);
-    else
-        put_bytes(&item, name);
-    if (find_column(buf_slice(&item), d, header) != column) {
-        buf_clear(&item);
-        buf_printf(&item, "%u", column);
-    }
-    buf_printf(&item, "=%.*s", (int)cell.n, cell.p);
-    buf_printf(out, "%s", text_word((const char *)item.p).text);
-    buf_free(&item);
-    buf_free(&space);
-}
-
 int mr__missing_check(const struct format *f, const char *list, struct buf *why)
 {
     const struct mr_join *join = &f->table.join;
     struct dialect joined = {.separator = '\t', .csv = join->quotes};
     struct slice rest = slice_str(list);
     for (struct item item; next_item(&rest, &item);) {
-        bool is_known = !item.column.n || find_column(item.column, mr__input_dialect(f), buf_slice(&f->table.header));
+        bool is_known =
+            !item.column.n || mr__find_column(item.column, mr__input_dialect(f), buf_slice(&f->table.header));
         for (int side = 0; !is_known && side < MR_JOIN_SIDES; side++)
-            is_known = find_column(item.column, joined, buf_slice(&join->tables[side].header));
+            is_known = mr__find_column(item.column, joined, buf_slice(&join->tables[side].header));
         if (is_known) continue;
         buf_printf(why, "--missing '%s' names no column; correct the name, or put the text of a cell in double quotes",
                    text_show(item.whole).text);

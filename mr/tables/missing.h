@@ -28,8 +28,6 @@ static inline bool mr__is_missing(const struct mr_missing *m, uint32_t column, s
 
 /* Appends the COLUMN of each item to a list like that of --columns. */
 void mr__missing_put_columns(const char *list, struct buf *out);
-/* Appends the item that empties `cell` in one column, quoted for a shell. */
-void mr__missing_put_item(struct dialect d, struct slice header, uint32_t column, struct slice cell, struct buf *out);
 /* Returns -EINVAL and `why` for an item whose COLUMN no table of a planned job has, and otherwise 0. */
 int mr__missing_check(const struct format *f, const char *list, struct buf *why);
 

@@ -19,7 +19,6 @@ enum mr_shows {
     MR_SHOWS_COMMA = 2, /* 2,5 or 1.234.567 */
     MR_SHOWS_BOTH = 4,  /* 1.234 or 1,234 */
     MR_SHOWS_SEMICOLONS = 8,
-    MR_SHOWS_NUMBER = 32, /* any */
 };
 
 /* Replaces a number with its plain form, which lies in `space`, and leaves other text alone. Returns false if `text` is

@@ -10,10 +10,14 @@
 
 #define INLINE static inline __attribute__((always_inline))
 
+enum value_use { ADDS, COUNTS_DISTINCT, TAKES_DAYS };
+
 struct source_field {
-    size_t index;             /* in the row */
-    struct mr_column *column; /* NULL: it is not read as a number */
-    uint32_t flags;           /* of a sort key; for a value, 1 if its distinct cells are counted */
+    size_t index;               /* in the row */
+    struct mr_column *column;   /* NULL: it is not read as a number */
+    uint32_t flags;             /* of a sort key; for a value, one of enum value_use */
+    const struct mr_type *type; /* NULL unless it changes how the cell is read */
+    struct buf text;            /* of a value with a type */
 };
 
 struct mr_pass {
@@ -69,18 +73,38 @@ static struct source_field source_of(struct mr_pass *p, uint32_t field)
 {
     size_t column = p->selection->count ? p->selection->columns[field - 1] : field;
     p->least = max_u64(p->least, column);
-    return (struct source_field){.index = column - 1, .column = mr__rows_column(p->rows, field)};
+    const struct mr_type *type = mr__type_of(p->rows->types, (uint32_t)column);
+    bool is_period = field <= p->keys_n && p->selection->periods && p->selection->periods[field - 1].period;
+    return (struct source_field){.index = column - 1,
+                                 .column = mr__rows_column(p->rows, field),
+                                 .type = mr__type_spells(type) && !is_period ? type : NULL};
 }
 
-static void plan_totals(struct mr_pass *p, const struct format *f)
+/* Returns false if only the mapper can read the value. */
+static bool plan_value(const struct mr_pass *p, const struct mr_query *q, size_t i, struct source_field *field)
+{
+    const struct mr_type *type = mr__type_of(p->rows->types, (uint32_t)field->index + 1);
+    if (q && q->is_distinct && q->is_distinct[i]) {
+        field->flags = COUNTS_DISTINCT;
+        return true;
+    }
+    bool compares = q && q->demands[i] == MR_NUMBER_OR_DATE;
+    if (compares && !type && p->dialect.separator != ' ') field->flags = TAKES_DAYS;
+    field->type = field->column && mr__type_ranks(type) ? type : NULL;
+    if (field->type) field->column = NULL;
+    return compares || !field->type;
+}
+
+static bool plan_totals(struct mr_pass *p, const struct format *f)
 {
     p->keys_n = mr__summarizes(f) ? f->table.query->keys_n : f->key_fields;
     p->values_n = mr__summarizes(f) ? f->table.query->values_n : f->sums;
     if (f->sums && !p->selection->count) p->most = min_u64(p->most, p->keys_n + p->values_n);
     for (uint32_t i = 0; i < p->keys_n + p->values_n; i++) p->fields[i] = source_of(p, i + 1);
     if (mr__summarizes(f) || f->sums) p->cells = xcalloc(p->values_n + 1, sizeof *p->cells);
-    for (size_t i = 0; mr__summarizes(f) && f->table.query->is_distinct && i < p->values_n; i++)
-        p->fields[p->keys_n + i].flags = f->table.query->is_distinct[i];
+    for (size_t i = 0; i < p->values_n; i++)
+        if (!plan_value(p, mr__summarizes(f) ? f->table.query : NULL, i, &p->fields[p->keys_n + i])) return false;
+    return true;
 }
 
 /* The line of a group does not repeat such a column. */
@@ -100,6 +124,7 @@ static void plan_sort(struct mr_pass *p, const struct format *f)
     for (const struct sort_key *key = f->order.keys; key < f->order.keys + f->order.keys_n; key++, field++) {
         *field = source_of(p, key->from.field);
         field->flags = mr__sort_flags(f, key);
+        field->type = mr__type_of_key(p->rows->types, (uint32_t)field->index + 1, field->flags);
         if (!mr__sorts_numbers(field->flags, false)) field->column = NULL;
     }
     size_t first = p->keys_n ? p->keys_n + p->values_n : 0;
@@ -107,7 +132,8 @@ static void plan_sort(struct mr_pass *p, const struct format *f)
     for (size_t i = first; i < p->selection->count; i++)
         if (!is_in_key(p, p->selection->columns[i] - 1)) field[p->copied_n++] = source_of(p, (uint32_t)i + 1);
     bool has_limit = mr__limit(f) != UINT64_MAX;
-    p->ranks_number = has_limit && p->values_n == 1 && mr__sorts_numbers(p->fields->flags, false);
+    p->ranks_number =
+        has_limit && p->values_n == 1 && mr__sorts_numbers(p->fields->flags, false) && !mr__type_ranks(p->fields->type);
     p->dropped.scale = MR_TERM_EMPTY;
     *p->collator = (struct collator){.dialect = p->dialect,
                                      .has_limit = has_limit,
@@ -119,7 +145,7 @@ struct mr_pass *mr__pass_new(enum mr_aim aim, struct mr_rows *rows, const struct
 {
     const struct format *f = rows->task->format;
     const struct mr_query *q = f->table.query;
-    if (!(mr__reads_lines(f) || f->input == MR_IN_CSV) || !mr__can_scan(rows->dialect) || rows->types->n) return NULL;
+    if (!(mr__reads_lines(f) || f->input == MR_IN_CSV) || !mr__can_scan(rows->dialect)) return NULL;
     if (aim == MR_AIM_TOTALS && !suits_totals(rows, selection, mr__collect_folder(out))) return NULL;
     if (aim == MR_AIM_SORT && !suits_sort(rows, selection)) aim = MR_AIM_OTHER;
     if (aim == MR_AIM_OTHER && (!q || f->input == MR_IN_JSONL || mr__divides_at_blanks(f))) return NULL;
@@ -135,10 +161,13 @@ struct mr_pass *mr__pass_new(enum mr_aim aim, struct mr_rows *rows, const struct
                           .least = max_u64(selection->width, mr__rows_highest(rows, selection->highest)),
                           .most = selection->width ? selection->width : SIZE_MAX,
                           .keeps_cr = f->text.untouched};
-    if (aim == MR_AIM_TOTALS) plan_totals(p, f);
+    if (aim == MR_AIM_TOTALS && !plan_totals(p, f)) {
+        mr__pass_free(p);
+        return NULL;
+    }
     if (aim == MR_AIM_SORT) plan_sort(p, f);
     if (mr__divides_at_blanks(f)) p->spaced = p->most == SIZE_MAX && aim == MR_AIM_TOTALS ? p->least : SIZE_MAX;
-    p->has_bare_key = p->keys_n == 1 && !selection->periods;
+    p->has_bare_key = p->keys_n == 1 && !selection->periods && !p->fields->type;
     p->looks_first = rows->conditions_n || !p->keys_n || (f->chain.hides_rows && aim != MR_AIM_TOTALS);
     buf_reserve(&p->key, 1);
     return p;
@@ -147,6 +176,7 @@ struct mr_pass *mr__pass_new(enum mr_aim aim, struct mr_rows *rows, const struct
 void mr__pass_free(struct mr_pass *p)
 {
     if (!p) return;
+    for (size_t i = 0; i < p->values_n; i++) buf_free(&p->fields[p->keys_n + i].text);
     buf_free(&p->key);
     buf_free(&p->value);
     mr__collator_free(p->collator);
@@ -206,12 +236,30 @@ INLINE bool find_key_cell(const struct mr_pass *p, const struct mr_row *row, str
     return find_filled_cell(p, row, text, p->fields[i].index, cell) && (row->is_ascii || mr__is_composed(*cell));
 }
 
+/* The mapper will meet the same problem. */
+static bool decline(struct mr_pass *p)
+{
+    buf_clear(&p->rows->problem);
+    p->rows->is_ambiguous = false;
+    return false;
+}
+
+static bool spell(struct mr_pass *p, const struct mr_row *row, struct slice text, size_t i, struct slice *cell)
+{
+    size_t index = p->fields[i].index;
+    enum mr_spelling spelling = i < p->keys_n ? MR_SPELL_GROUP : MR_SPELL_COMMON;
+    if (!mr__rows_spell(p->rows, (uint32_t)index + 1, spelling, cell, fields_after(row, text, index)))
+        return decline(p);
+    return cell->n && cell->p[0] != '"' && unquote(p, cell);
+}
+
 INLINE bool find_key(struct mr_pass *p, const struct mr_row *row, struct slice text, struct slice *key)
 {
     if (__builtin_expect(p->has_bare_key, true)) return find_key_cell(p, row, text, 0, key);
     buf_clear(&p->key);
     for (size_t i = 0; i < p->keys_n; i++) {
         if (!find_key_cell(p, row, text, i, key)) return false;
+        if (p->fields[i].type && !spell(p, row, text, i, key)) return false;
         if (i) put_u8(&p->key, '\t');
         if (!p->selection->periods || !p->selection->periods[i].period)
             append_part(&p->key, *key);
@@ -223,20 +271,40 @@ INLINE bool find_key(struct mr_pass *p, const struct mr_row *row, struct slice t
     return true;
 }
 
-INLINE bool find_value(const struct mr_pass *p, const struct mr_row *row, struct slice text, size_t i)
+static bool find_typed_value(struct mr_pass *p, const struct mr_row *row, struct slice text, size_t i)
+{
+    struct source_field *field = &p->fields[p->keys_n + i];
+    struct mr_typed cell = {.rest = fields_after(row, text, field->index)};
+    buf_clear(&field->text);
+    if (!find_key_cell(p, row, text, p->keys_n + i, &cell.text)) return false;
+    if (field->flags == COUNTS_DISTINCT) {
+        if (!spell(p, row, text, p->keys_n + i, &cell.text)) return false;
+        put_bytes(&field->text, cell.text);
+    } else if (!mr__rows_rank(p->rows, field->type, false, cell, &field->text)) {
+        return decline(p);
+    }
+    p->cells[i].text = buf_slice(&field->text);
+    return true;
+}
+
+INLINE bool find_value(struct mr_pass *p, const struct mr_row *row, struct slice text, size_t i)
 {
     const struct source_field *field = &p->fields[p->keys_n + i];
-    struct mr_term *term = &p->cells[i].term;
+    struct mr_cell *out = &p->cells[i];
     struct slice cell = mr__row_field(row, text, field->index);
-    if (field->column && !p->missing && mr__term_parse(cell, term)) return mr__column_is_settled(field->column, cell);
-    *term = (struct mr_term){.scale = cell.n && !field->flags ? 0 : MR_TERM_EMPTY};
-    if (field->flags) {
-        p->cells[i].text = cell;
-        return cell.n == 0 || find_key_cell(p, row, text, p->keys_n + i, &p->cells[i].text);
-    }
+    out->text.n = 0;
+    if (field->column && !p->missing && mr__term_parse(cell, &out->term))
+        return mr__column_is_settled(field->column, cell);
+    out->term = (struct mr_term){.scale = cell.n && field->flags != COUNTS_DISTINCT ? 0 : MR_TERM_EMPTY};
     if (cell.n == 0) return true;
+    if (field->type) return find_typed_value(p, row, text, i);
+    if (field->flags == COUNTS_DISTINCT) return find_key_cell(p, row, text, p->keys_n + i, &out->text);
     if (!find_filled_cell(p, row, text, field->index, &cell)) return false;
-    return !field->column || (mr__term_parse(cell, term) && mr__column_is_settled(field->column, cell));
+    if (field->flags == TAKES_DAYS && cell.n == strlen("2024-05-31") && mr__has_date_marks(cell)) {
+        out->text = cell;
+        return mr__time_read(cell, NULL, &(struct mr_time){0}) == MR_TIME_VALID;
+    }
+    return !field->column || (mr__term_parse(cell, &out->term) && mr__column_is_settled(field->column, cell));
 }
 
 INLINE bool add_to_totals(struct mr_pass *p, const struct mr_row *row, struct slice text, struct mr_folder *folder,
@@ -265,6 +333,11 @@ INLINE bool append_sort_key(struct mr_pass *p, const struct mr_row *row, struct 
     struct slice cell;
     if (!find_cell(p, row, text, field->index, &cell)) return false;
     if (row->has_quotes && field->flags & SORT_NUMBERS && mr__find(cell, p->dialect.separator) < cell.n) return false;
+    if (field->type) {
+        struct mr_typed typed = {
+            .text = cell, .rest = fields_after(row, text, field->index), .is_reversed = field->flags & SORT_REVERSE};
+        return mr__rows_typed_key(p->rows, field->type, field->column, &typed, &c->out);
+    }
     if (field->column && !mr__rows_sort_number(p->rows, field->column, field->flags, &cell)) return false;
     if (p->dialect.separator == ' ') c->rest = fields_after(row, text, field->index);
     mr__collator_append_key(c, i, field->flags, cell);
@@ -281,8 +354,7 @@ INLINE bool append_sort_keys(struct mr_pass *p, const struct mr_row *row, struct
     counts[MR_CELLS_NUMBER] = numbers;
     counts[MR_CELLS_SIGN] = signs;
     buf_clear(&p->collator->problem);
-    p->rows->is_ambiguous = false;
-    return false;
+    return decline(p);
 }
 
 static bool add_to_group(struct mr_pass *p, const struct mr_row *row, struct slice text)

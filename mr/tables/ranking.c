@@ -37,15 +37,8 @@ static const struct mr_type *type_of_field(const struct mr_ranking *r, uint32_t 
     return mr__type_of(&r->types, r->columns.columns[index]);
 }
 
-static void append_typed(struct collator *c, const struct mr_type *type, struct mr_typed cell)
-{
-    bool is_read =
-        type->kind != MR_KIND_NUMBER || mr__number_read(c->numbers, &cell.text, &c->filtered, &(unsigned){0});
-    if (!(is_read && mr__type_key(type, &cell, &c->out)) && !c->problem.n)
-        mr__type_complain(type, cell.text, &c->problem);
-}
-
-/* Figures have a decimal point, while keys are copied from the input. Without options, each column sorts by value. */
+/* Figures have a decimal point, as do keys with a type, while other keys are copied from the input. Without options,
+ * each column sorts by value. */
 static void append_rank(struct mr_ranking *r, struct sort_key key, struct slice row)
 {
     const struct mr_query *q = r->format->table.query;
@@ -57,10 +50,11 @@ static void append_rank(struct mr_ranking *r, struct sort_key key, struct slice 
         c->numbers = key.from.field > q->keys_n ? NUMBERS_UNCHANGED : mr__cell_numbers(r->format);
         const struct mr_type *type = by_value ? type_of_field(r, key.from.field) : NULL;
         struct slice cell = mr__collator_select(c, &key, row);
-        if (type)
-            append_typed(c, type, (struct mr_typed){.text = cell, .is_reversed = key.flags & SORT_REVERSE});
-        else
+        struct mr_typed typed = {.text = cell, .is_reversed = key.flags & SORT_REVERSE};
+        if (!type)
             mr__collator_append_key(c, key.from.field, key.flags | (by_value ? SORT_CELL : 0U), cell);
+        else if (!mr__type_key(type, &typed, &c->out) && !c->problem.n)
+            mr__type_complain(type, &typed, &c->problem);
     }
 }
 
@@ -79,14 +73,16 @@ static void take_row(struct sink *sink, struct slice row)
     sink->err = mr__collect_error(r->rows, &(struct slice){0});
 }
 
-/* The planner has checked the names. An input without a header has no rows to rank. */
+/* The planner has checked the names, of which the joined rows may lack one. An input without a header has no rows to
+ * rank. */
 static void open_types(struct mr_ranking *r)
 {
     const struct format *f = r->format;
     struct slice header = buf_slice(f->input == MR_IN_JSONL ? &f->table.query->paths : &f->table.header);
     struct buf unused = {0};
-    if (mr__rules(f)->types.n && f->table.columns && mr__types_open(&r->types, f, header, "", &unused) == 0 &&
-        mr__selection_of_job(f, &r->columns, mr__input_dialect(f), header, "", &unused) < 0)
+    struct dialect d = f->table.join.kind ? r->collator.dialect : mr__input_dialect(f);
+    mr__types_open(&r->types, f, d, header, &unused);
+    if (r->types.n && f->table.columns && mr__selection_of_job(f, &r->columns, d, header, "", &unused) < 0)
         r->columns.count = 0;
     buf_free(&unused);
 }

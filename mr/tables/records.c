@@ -8,7 +8,6 @@
 #include "mr/tables/columns.h"
 #include "mr/tables/number.h"
 #include "mr/tables/query.h"
-#include "mr/tables/types.h"
 #include "mr/util.h"
 
 #define BOM_FIRST_BYTE 0xef
@@ -94,13 +93,12 @@ static bool has_one_cell(struct dialect d, struct slice header)
 }
 
 /* One equal cell may be a word of the column or a further header. Only a type tells them apart. */
-static enum likeness judge_one_cell(const struct format *f)
+static enum likeness judge_one_cell(const struct mr_records *r)
 {
-    enum likeness likeness = f->chain.exact_csv || f->chain.exact_lines ? OTHER_ROW : SAME_CELL;
-    struct slice types = buf_slice(&mr__rules(f)->types), name;
-    for (const char *text; (text = mr__type_next(&types, &name));)
-        likeness = strcmp(strrchr(text, '='), "=text") == 0 ? OTHER_ROW : SAME_HEADER;
-    return likeness;
+    const struct format *f = mr__split_format(r->in);
+    const struct mr_type *type = mr__type_of(r->types, 1);
+    if (type) return type->kind == MR_KIND_TEXT ? OTHER_ROW : SAME_HEADER;
+    return f->chain.exact_csv || f->chain.exact_lines ? OTHER_ROW : SAME_CELL;
 }
 
 /* The very row 0,1 may be data below the header 0,1. */
@@ -117,7 +115,7 @@ static enum likeness compare_with_header(const struct mr_records *r, struct slic
     }
     enum likeness likeness = OTHER_ROW;
     if (mr__headers_equal(d, header, record))
-        likeness = has_one_cell(d, header) ? judge_one_cell(f) : SAME_HEADER;
+        likeness = has_one_cell(d, header) ? judge_one_cell(r) : SAME_HEADER;
     else if (mr__fields_filled(d, header) > 1 && mr__headers_share_names(d, header, record))
         likeness = SAME_NAMES;
     if (likeness == SAME_HEADER && has_only_numbers(d, header)) likeness = SAME_NAMES;
@@ -173,17 +171,12 @@ static int skip_joint(struct mr_records *r)
     }
     mr__format_record(mr__split_format(r->in), &r->rest, &header);
     bool is_comment = r->at == r->comment;
-    if (is_comment && mr__find(header.text, '\n') < header.text.n) {
-        mr__split_locate(r->in, r->path, r->at, &r->failure);
-        buf_printf(&r->failure, ": the comment opens a quote that would take in the next lines");
-        return r->error = -EINVAL;
-    }
     enum likeness likeness = is_comment ? OTHER_ROW : compare_with_header(r, header.text);
     if (likeness == SAME_CELL) {
         mr__split_locate(r->in, r->path, r->at, &r->failure);
         buf_printf(&r->failure,
                    ": '%s' may be data or a further header; give joined files separately, or if it is data, rename the "
-                   "column (a summary, filter or sort also takes --type 1=text)",
+                   "column (a built-in mapper also takes --type NAME=text)",
                    text_show(header.text).text);
         return r->error = -EINVAL;
     }

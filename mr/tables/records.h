@@ -7,13 +7,15 @@
 #define QFS_MR_TABLES_RECORDS_H
 
 #include "mr/job/plan/split.h"
+#include "mr/tables/types.h"
 
 #define MR_NO_TOTALS UINT64_MAX
 
-/* The caller sets the first two fields, and zeroes the others. */
+/* The caller sets the first three fields, and zeroes the others. */
 struct mr_records {
     struct split_reader *in;
     const char *path; /* for messages */
+    const struct mr_types *types;
 
     /* Of the last chunk: */
     uint64_t taken;  /* as in mr__split_taken() */

@@ -6,6 +6,7 @@
 #include "mr/apps/apps.h"
 #include "mr/decimal.h"
 #include "mr/job/programs/context.h"
+#include "mr/tables/types.h"
 #include "mr/util.h"
 
 static struct slice text_of(struct mr_bytes bytes) { return slice_of(bytes.p, bytes.n); }
@@ -52,6 +53,12 @@ static int find_extreme(struct mr_ctx *c, enum mr_summary summary, struct mr_byt
     struct decimal number;
     for (struct mr_bytes value; values->next(values, &value);) {
         if (text_trim(text_of(value)).n == 0) continue;
+        if (mr__is_ranked(text_of(value)) && mr__rules(mr__context_task(c)->format)->types.n) {
+            if (text->n && (slice_cmp(text_of(value), buf_slice(text)) < 0) != (summary == MR_SUMMARY_MIN)) continue;
+            buf_clear(text);
+            put_bytes(text, text_of(value));
+            continue;
+        }
         if (!mr__decimal_parse(text_of(value), &number)) return refuse(c, summary, key, value);
         if (text->n && !mr__decimal_beats(&number, &best, summary == MR_SUMMARY_MIN)) continue;
         buf_clear(text);
@@ -84,7 +91,8 @@ static int reduce_extreme(struct mr_ctx *c, enum mr_summary summary, struct mr_b
         mr__sum_print(&sum, &text);
         mr__sum_free(&sum);
     }
-    if (result == 0) emit_result(c, key, buf_slice(&text));
+    struct slice printed = buf_slice(&text);
+    if (result == 0) emit_result(c, key, mr__is_ranked(printed) ? mr__ranked_text(printed) : printed);
     buf_free(&text);
     return result;
 }

@@ -12,7 +12,6 @@
 #include "mr/input/magic.h"
 #include "mr/tables/key_text.h"
 #include "mr/tables/layout.h"
-#include "mr/tables/uniform.h"
 #include "mr/job/warning.h"
 #include "mr/util.h"
 
@@ -26,19 +25,22 @@ static uint8_t shown_by_separator(const struct mr_rows *r)
     return r->dialect.separator == ';' && r->style == NUMBERS_FOUND ? MR_SHOWS_SEMICOLONS : 0;
 }
 
+static struct mr_column new_column(const struct mr_rows *r, uint32_t column, uint32_t use)
+{
+    return (struct mr_column){
+        .settled = reads_json(r) ? MR_SHOWS_POINT | MR_SHOWS_BOTH : 0,
+        .has_plain = reads_json(r),
+        .use = use,
+        .evidence = {.column = column, .shows = shown_by_separator(r), .example.place = r->place}};
+}
+
 void mr__rows_add_column(struct mr_rows *r, const struct selection *selection, uint32_t field)
 {
     check(field > 0);
     if (selection->count && field > selection->count) return;
-    struct mr_column c = {.field = field,
-                          .evidence = {.column = selection->count ? selection->columns[field - 1] : field,
-                                       .role = (uint32_t)r->columns_n,
-                                       .shows = shown_by_separator(r),
-                                       .example.place = r->place}};
-    if (reads_json(r)) {
-        c.evidence.shows = MR_SHOWS_NUMBER;
-        c.settled = MR_SHOWS_POINT | MR_SHOWS_BOTH;
-    }
+    struct mr_column c =
+        new_column(r, selection->count ? selection->columns[field - 1] : field, mr__use(MR_USE_FIGURE, r->columns_n));
+    c.field = field;
     r->columns = xrealloc(r->columns, (r->columns_n + 1) * sizeof c);
     r->columns[r->columns_n++] = c;
 }
@@ -74,14 +76,16 @@ static int type_condition(struct mr_rows *r, const struct mr_condition *c, struc
     if (is_text || (!type && !c->needs_type)) return 0;
     if (type && type->kind != MR_KIND_NUMBER) value.text = c->value;
     column->type = type;
-    column->bound.scale = MR_TERM_EMPTY;
-    if (type && type->kind != MR_KIND_NUMBER) column->evidence.shows = 0;
+    if (type && type->kind != MR_KIND_NUMBER) {
+        column->bound.scale = MR_TERM_EMPTY;
+        column->evidence.shows = 0;
+    }
     if (type && mr__type_key(type, &value, &column->typed_bound)) return 0;
     if (type && type->format && mr__type_key(&(struct mr_type){.kind = MR_KIND_TIME}, &value, &column->typed_bound))
         return 0;
     buf_printf(why, "invalid --where '%s': ", text_show(slice_str(c->text)).text);
     if (type)
-        mr__type_complain(type, c->value, why);
+        mr__type_complain(type, &value, why);
     else
         buf_printf(why, "expected " MR_EXPECTED_BOUND);
     return -EINVAL;
@@ -109,7 +113,7 @@ struct slice mr__rows_names(const struct mr_rows *r)
     return reads_json(r) ? buf_slice(&query_of(r)->paths) : header;
 }
 
-int mr__rows_open(struct mr_rows *r, struct buf *why)
+int mr__rows_open(struct mr_rows *r, enum mr_join_side side, struct buf *why)
 {
     const struct format *f = mr__split_format(r->in);
     struct slice header;
@@ -121,7 +125,7 @@ int mr__rows_open(struct mr_rows *r, struct buf *why)
     r->style = f->table.layout.numbers || !mr__reads_table(f) ? f->table.layout.numbers : NUMBERS_FOUND;
     if (mr__split_header_text(r->in, &header)) r->width = mr__fields_count(r->dialect, header);
     r->records = xmalloc(sizeof *r->records);
-    *r->records = (struct mr_records){.in = r->in, .path = r->task->path};
+    *r->records = (struct mr_records){.in = r->in, .path = r->task->path, .types = r->types};
     if (reads_json(r)) r->style = NUMBERS_UNCHANGED;
     header = mr__rows_names(r);
     r->missing = mr__missing_new(query_of(r) ? query_of(r)->missing : NULL, r->dialect, header);
@@ -132,8 +136,19 @@ int mr__rows_open(struct mr_rows *r, struct buf *why)
         mr__account_note(r->account, MR_ROWS_HEADER, rows, r->place, (struct slice){0});
     }
     if (f->text.header && !r->width) return 0;
-    int rc = mr__types_open(r->types, f, header, r->task->path, why);
+    int rc = f->table.join.kind ? mr__types_of_join(r->types, f, side, why)
+                                : mr__types_open(r->types, f, r->dialect, header, why);
+    r->space->typed = xcalloc(r->types->n + 1, sizeof *r->space->typed);
+    for (size_t i = 0; i < r->types->n; i++)
+        r->space->typed[i] = new_column(r, r->types->v[i].column, mr__use(MR_USE_PERIOD, i));
     return rc == 0 && mr__filters(f) ? open_conditions(r, f->table.query, header, why) : rc;
+}
+
+static void close_column(struct mr_rows *r, struct mr_column *column)
+{
+    buf_free(&column->typed_bound);
+    if (column->evidence.shows & ~MR_SHOWS_SEMICOLONS && mr__reads_table(r->task->format))
+        buf_append(&r->account->evidence, &column->evidence, sizeof column->evidence);
 }
 
 int mr__rows_close(struct mr_rows *r, int rc, struct buf *why)
@@ -141,12 +156,8 @@ int mr__rows_close(struct mr_rows *r, int rc, struct buf *why)
     if (!r->records) return rc; /* They were not opened. */
     struct buf *buffers[] = {&r->starts,  &r->cell,          &r->bare,       &r->space->number,
                              &r->emptied, &r->space->filled, &r->space->key, &r->problem};
-    for (size_t i = 0; i < r->columns_n; i++) {
-        const struct mr_evidence *e = &r->columns[i].evidence;
-        buf_free(&r->columns[i].typed_bound);
-        if (e->shows & MR_SHOWS_NUMBER && mr__reads_table(r->task->format))
-            buf_append(&r->account->evidence, e, sizeof *e);
-    }
+    for (size_t i = 0; i < r->columns_n; i++) close_column(r, &r->columns[i]);
+    for (size_t i = 0; i < r->types->n; i++) close_column(r, &r->space->typed[i]);
     for (uint32_t i = 0; i < r->space->copied.n; i++) {
         struct mr_evidence e = {.column = i + 1, .shows = r->space->copied.p[i], .example.place = r->place};
         if (e.shows) buf_append(&r->account->evidence, &e, sizeof e);
@@ -155,6 +166,7 @@ int mr__rows_close(struct mr_rows *r, int rc, struct buf *why)
     r->account->read += r->records->headers;
     mr__account_note(r->account, MR_ROWS_HEADER, r->records->headers, header, (struct slice){0});
     buf_free(&r->space->copied);
+    free(r->space->typed);
     buf_free(&r->forms->seen);
     free(r->forms);
     mr__missing_free(r->missing);
@@ -277,7 +289,8 @@ static bool may_have_totals(const struct mr_rows *r)
 {
     const struct format *f = r->task->format;
     if (f->chain.exact_csv || f->chain.exact_lines || !(r->width || f->input == MR_IN_CSV)) return false;
-    return f->sums || f->table.summary || mr__summarizes(f) || mr__sorts_groups(f) || f->chain.is_summed;
+    return f->sums || f->table.summary || mr__summarizes(f) || mr__sorts_groups(f) || f->chain.is_summed ||
+           (f->order.keys_n && mr__limit(f) != UINT64_MAX);
 }
 
 int mr__rows_next(struct mr_rows *r, uint32_t last, bool minds_quotes, struct slice *chunk, uint64_t *offset,
@@ -331,7 +344,7 @@ bool mr__rows_has_other_width(struct mr_rows *r, struct slice record, size_t fie
     return true;
 }
 
-/* A row whose label is a key forms a group of its own, and is added to no other row. */
+/* A row whose label is a key forms a group of its own, and is added to no other row. Nor does it outrank them. */
 static bool is_kept_apart(struct mr_rows *r, struct slice record)
 {
     const struct format *f = r->task->format;
@@ -340,6 +353,10 @@ static bool is_kept_apart(struct mr_rows *r, struct slice record)
     for (bool more = true; more && !text_trim(mr__fields_take(r->dialect, &record, &more, &r->cell)).n;) label++;
     for (size_t i = 0; i < r->missing->keys_n; i++)
         if (label == (r->missing->keys ? r->missing->keys[i] : i + 1)) return true;
+    if (f->order.keys_n && mr__limit(f) != UINT64_MAX) {
+        uint32_t field = f->order.keys->from.field;
+        return label == (r->missing->keys ? r->missing->keys[field - 1] : field);
+    }
     return false;
 }
 
@@ -391,12 +408,43 @@ bool mr__rows_is_blank(const struct mr_rows *r, struct slice record)
     return text_trim(record).n == 0 || (r->width && mr__fields_are_empty(r->dialect, record));
 }
 
-static uint64_t find_exception(struct mr_rows *r, uint32_t column, uint32_t sign)
+/* It reads the file from its start, so the answer does not depend on the splits. */
+static bool some_row_has_width(struct mr_rows *r, struct input_file file)
 {
-    struct mr_habit habit = {column, sign, r->missing, r->task->touch, r->task->arg};
-    uint64_t offset = 0;
-    if (!r->records->error) r->records->error = mr__find_exception(r->in, &habit, &offset, &r->records->failure);
-    return r->records->error ? 0 : offset;
+    const struct format *f = mr__split_format(r->in);
+    struct mr_records whole = {.path = r->task->path, .types = r->types};
+    struct slice chunk;
+    bool found = false;
+    int rc = mr__split_open(&file, 0, file.size, f, &whole.in, &whole.failure);
+    for (uint64_t at; rc >= 0 && !found && (rc = mr__records_next(&whole, &chunk, &at, &whole.failure)) > 0;) {
+        for (struct format_record row; !found && mr__format_record(f, &chunk, &row);)
+            found = mr__fields_count(r->dialect, row.text) == r->width && !mr__rows_is_blank(r, row.text);
+        r->task->touch(r->task->arg, 0);
+    }
+    if (rc < 0 && !r->records->error) {
+        r->records->error = rc;
+        put_bytes(&r->records->failure, buf_slice(&whole.failure));
+    }
+    mr__split_close(whole.in);
+    buf_free(&whole.failure);
+    return found || rc < 0;
+}
+
+/* The splits of a file ask in turn, so a process remembers the last file that it has had to read to its end. */
+static bool all_rows_trail(struct mr_rows *r)
+{
+    static uint64_t known;
+    struct input_file file = mr__split_file(r->in);
+    uint64_t facts[] = {file.size,
+                        (uint64_t)file.mtime_ns,
+                        r->width,
+                        r->dialect.separator,
+                        r->dialect.csv,
+                        r->dialect.escape,
+                        mr__rules(r->task->format)->comment};
+    uint64_t question = hash64(hash64(0, facts, sizeof facts), file.path, strlen(file.path));
+    if (question != known && !some_row_has_width(r, file)) known = question;
+    return question == known;
 }
 
 struct slice mr__rows_trim(struct mr_rows *r, struct slice record)
@@ -404,7 +452,7 @@ struct slice mr__rows_trim(struct mr_rows *r, struct slice record)
     if (!r->width || !record.n || record.p[record.n - 1] != r->dialect.separator) return record;
     if (r->trailing == MR_TRAILS_NOT || mr__fields_count(r->dialect, record) != r->width + 1) return record;
     if (r->trailing == MR_TRAILS_UNKNOWN) {
-        r->trailing = find_exception(r, (uint32_t)r->width, 0) == MR_NO_EXCEPTION ? MR_TRAILS : MR_TRAILS_NOT;
+        r->trailing = all_rows_trail(r) ? MR_TRAILS : MR_TRAILS_NOT;
         if (r->trailing == MR_TRAILS && r->task->counters)
             mr__warn(&r->task->counters->warnings, "%s is assumed to have a spare separator at the end of each row",
                      r->task->path);
@@ -487,28 +535,22 @@ static bool needs_look(const struct mr_rows *r, const struct mr_column *column, 
     size_t plain = 0;
     if (!r->style || cell.n == 0) return false;
     for (size_t i = 0; i < cell.n; i++) plain += weights[cell.p[i]];
-    if (plain == 2 * cell.n) return !(column->evidence.shows & MR_SHOWS_NUMBER);
+    if (plain == 2 * cell.n) return !column->has_plain;
     return plain + 1 < 2 * cell.n || !mr__column_is_settled(column, cell);
 }
 
-/* Removes a sign that all numbers of the column have. */
-static bool drop_sign(struct mr_rows *r, struct mr_column *column, struct slice *cell)
+/* Removes the currency or percent sign of a number, and returns it. */
+static uint32_t drop_sign(struct mr_rows *r, struct slice *cell)
 {
     struct slice bare = *cell;
     uint32_t sign = mr__number_take_sign(&bare, &r->bare);
-    if (!sign || !mr__is_number(bare) || !mr__reads_table(r->task->format)) return false;
-    if (!column->asked) {
-        column->asked = sign;
-        column->exception = find_exception(r, column->evidence.column, sign);
-        if (column->exception == MR_NO_EXCEPTION) column->evidence.sign = sign;
-    }
-    if (sign == column->evidence.sign) *cell = bare;
-    return sign == column->evidence.sign;
+    if (!sign || !mr__is_number(bare) || !mr__reads_table(r->task->format)) return 0;
+    *cell = bare;
+    return sign;
 }
 
 static void add_evidence(struct mr_rows *r, struct mr_column *column, unsigned shows, struct slice cell)
 {
-    if (!(column->evidence.shows & MR_SHOWS_NUMBER) && mr__is_number(cell)) column->evidence.shows |= MR_SHOWS_NUMBER;
     if (column->settled & shows || r->style == NUMBERS_COMMA) return;
     column->settled |= shows;
     if (r->style != NUMBERS_FOUND) return;
@@ -528,7 +570,7 @@ bool mr__rows_number(struct mr_rows *r, struct mr_column *column, struct slice *
 {
     if (!needs_look(r, column, *cell)) return true;
     struct slice original = *cell = mr__drop_padded_quotes(r->dialect, *cell);
-    bool had_sign = drop_sign(r, column, cell);
+    column->sign = drop_sign(r, cell);
     struct slice written = text_trim(*cell);
     unsigned shows = 0;
     if (!mr__number_read(r->style, cell, &r->space->number, &shows)) {
@@ -538,7 +580,11 @@ bool mr__rows_number(struct mr_rows *r, struct mr_column *column, struct slice *
         return false;
     }
     add_evidence(r, column, shows, written);
-    if (is_used) count_number(r, original, *cell, had_sign);
+    if (column->sign || (!column->has_plain && mr__is_number(written))) {
+        if (!column->is_deferred) mr__forms_note(r->forms, column->use, MR_TRAIT_SIGN, 1 + column->sign, original);
+        column->has_plain |= !column->sign;
+    }
+    if (is_used) count_number(r, original, *cell, column->sign);
     return true;
 }
 
@@ -553,15 +599,50 @@ bool mr__rows_sort_number(struct mr_rows *r, struct mr_column *column, uint32_t 
 bool mr__rows_typed_key(struct mr_rows *r, const struct mr_type *type, struct mr_column *column, struct mr_typed *cell,
                         struct buf *out)
 {
-    struct mr_column own = {.evidence.column = type->column};
+    if (!column) column = &r->space->typed[type - r->types->v];
     cell->text = mr__drop_padded_quotes(r->dialect, cell->text);
     if (r->dialect.separator != ' ') cell->rest = (struct slice){0};
-    if (type->kind == MR_KIND_NUMBER && !mr__rows_number(r, column ? column : &own, &cell->text, false)) return false;
+    if (type->kind == MR_KIND_NUMBER && !mr__rows_number(r, column, &cell->text, false)) return false;
     if (mr__type_key(type, cell, out)) return true;
     buf_clear(&r->problem);
-    mr__type_complain(type, cell->text, &r->problem);
-    mr__rows_advise(r, column ? column : &own, cell->text, &r->problem);
+    mr__type_complain(type, cell, &r->problem);
+    mr__rows_advise(r, type->column, cell->text, &r->problem);
     return false;
+}
+
+bool mr__rows_spell(struct mr_rows *r, uint32_t column, enum mr_spelling spelling, struct slice *cell,
+                    struct slice rest)
+{
+    const struct mr_type *type = mr__type_of(r->types, column);
+    struct mr_typed typed = {.text = *cell, .rest = rest, .spelling = spelling};
+    if (!mr__type_spells(type) || cell->n == 0) return true;
+    buf_clear(&r->space->key);
+    if (!mr__rows_typed_key(r, type, NULL, &typed, &r->space->key)) return false;
+    buf_reserve(&r->space->key, MR_ROW_MARGIN);
+    *cell = buf_slice(&r->space->key);
+    return true;
+}
+
+bool mr__rows_rank(struct mr_rows *r, const struct mr_type *type, bool adds, struct mr_typed cell, struct buf *out)
+{
+    const struct format *f = r->task->format;
+    buf_clear(&r->problem);
+    if (adds) {
+        buf_printf(&r->problem, "a column with --type '%s' has no sum or mean", text_show(slice_str(type->text)).text);
+        r->is_ambiguous = true;
+        return false;
+    }
+    put_u8(out, MR_RANKED);
+    if (!mr__rows_typed_key(r, type, NULL, &cell, out)) return false;
+    size_t start = out->n;
+    if (!mr__put_between_tabs(out, cell.text, mr__summarizes(f) && f->table.join.quotes) && mr__summarizes(f)) {
+        buf_printf(&r->problem, "the cell '%s' has a TAB, which only --output-format csv can quote",
+                   text_show(cell.text).text);
+        return false;
+    }
+    if (cell.taken) buf_printf(out, " %.*s", (int)cell.taken, cell.rest.p);
+    put_u32(out, (uint32_t)(out->n - start));
+    return true;
 }
 
 /* ---- times ---- */
@@ -605,30 +686,24 @@ void mr__rows_blame_time(struct mr_rows *r, uint32_t column, struct slice cell, 
     const struct mr_type *type = mr__type_of(r->types, column);
     buf_clear(&r->problem);
     if (type && type->format && fault == MR_TIME_UNKNOWN)
-        mr__type_complain(type, cell, &r->problem);
+        mr__type_complain(type, &(struct mr_typed){.text = cell}, &r->problem);
     else
         buf_printf(&r->problem, "'%s' in column %s %s", text_show(cell).text, mr__rows_column_name(r, column).text,
                    mr__time_fault_text(fault));
-    if (!type && fault == MR_TIME_UNKNOWN && mr__looks_like_date(cell) && !r->task->format->table.join.kind)
+    if (!type && fault == MR_TIME_UNKNOWN && mr__looks_like_date(cell))
         buf_printf(&r->problem, "%s", "; give its format, as in --type NAME=time:%m/%d/%Y");
 }
 
-void mr__rows_advise(struct mr_rows *r, const struct mr_column *column, struct slice cell, struct buf *out)
+void mr__rows_advise(struct mr_rows *r, uint32_t column, struct slice cell, struct buf *out)
 {
-    struct slice bare = cell;
     if (!r->dialect.csv && mr__starts_with(cell, slice_str("\""))) {
         buf_printf(out, "; --input-format csv removes the quotes%s",
                    r->dialect.separator == ' ' ? ", and counts each quoted field as one column" : "");
-    } else if (column->asked && mr__number_take_sign(&bare, &r->bare) && mr__is_number(bare)) {
-        buf_printf(out, "; a currency or percent sign is read only if every number of the column has it");
-        r->is_ambiguous = true;
-        buf_printf(out, ", so compare ");
-        mr__split_locate(r->in, r->task->path, column->exception, out);
     } else if (!r->task->skip) {
         char *text = mr__str(text_trim(cell));
         if (cell.n < TEXT_SHOWN_BYTES && !strpbrk(text, "0123456789,\"")) {
             buf_printf(out, "; --missing ");
-            mr__missing_put_item(r->dialect, mr__rows_names(r), column->evidence.column, slice_str(text), out);
+            mr__put_assignment(r->dialect, mr__rows_names(r), column, slice_str(text), out);
             buf_printf(out, " reads such cells as empty");
         }
         buf_printf(out, "; --skip-bad N leaves such records out");
@@ -665,7 +740,7 @@ void mr__rows_observe(struct mr_rows *r, struct mr_line line)
         struct slice cell = cell_of(r, line, column);
         unsigned shows = 0;
         if (!needs_look(r, column, cell)) continue;
-        drop_sign(r, column, &cell);
+        drop_sign(r, &cell);
         mr__number_read(r->style, &cell, &r->space->number, &shows);
         if (shows != MR_SHOWS_BOTH) add_evidence(r, column, shows, cell);
     }
@@ -827,7 +902,8 @@ static enum mr_verdict test_typed(struct mr_rows *r, const struct mr_condition *
     buf_clear(&r->space->key);
     if (!mr__rows_typed_key(r, column->type, column, &cell, &r->space->key)) return MR_ROW_BAD;
     int order = slice_cmp(buf_slice(&r->space->key), buf_slice(&column->typed_bound));
-    if (order == 0) mr__tally_note(mr__tally(r->account, MR_TALLY_EQUAL, column->evidence.role), &r->place, cell.text);
+    if (order == 0)
+        mr__tally_note(mr__tally(r->account, MR_TALLY_EQUAL, (size_t)(column - r->columns)), &r->place, cell.text);
     return verdict_of(c, order);
 }
 
@@ -840,7 +916,7 @@ static enum mr_verdict test_cell(struct mr_rows *r, const struct mr_condition *c
     struct decimal number;
     __int128 order;
     if (r->records->has_invalid_text && mr__rows_is_invalid(r, cell)) return MR_ROW_BAD;
-    if (c->test == MR_TEST_TEXT) return test_text(r, c, column->evidence.role, cell);
+    if (c->test == MR_TEST_TEXT) return test_text(r, c, (size_t)(column - r->columns), cell);
     if (c->test == MR_TEST_PATTERN) return verdict_of(c, !mr__pattern_matches(c->pattern, cell));
     if (text_trim(cell).n == 0) return MR_ROW_DROPPED;
     if (c->test == MR_TEST_NUMBER) {
@@ -880,7 +956,7 @@ static void explain_test(struct mr_rows *r, struct mr_line line, size_t index)
     else
         buf_printf(&r->problem, "--where cannot compare '%s' with the number %s", text_show(cell).text,
                    text_show(c->value).text);
-    mr__rows_advise(r, column, cell, &r->problem);
+    mr__rows_advise(r, column->evidence.column, cell, &r->problem);
 }
 
 static bool is_tested_earlier(const struct mr_rows *r, size_t index, bool as_number)
@@ -926,7 +1002,7 @@ static void count_tested(struct mr_rows *r, struct mr_line line, bool is_kept, c
                 mr__account_note(r->account, MR_CELLS_MISSING, 1, r->place, cell);
         } else if (is_numeric && needs_look(r, column, cell)) {
             if (is_tested_earlier(r, i, true) || (is_kept && mapper_converts(r, column->evidence.column))) continue;
-            bool had_sign = drop_sign(r, column, &plain);
+            bool had_sign = drop_sign(r, &plain);
             if (mr__number_read(r->style, &plain, &r->space->number, &(unsigned){0}))
                 count_number(r, cell, plain, had_sign);
         }

@@ -17,10 +17,12 @@ enum { MR_COPIES_COMMA = 64, MR_COPIES_BOTH = 128 };
 
 /* A column whose cells may be read as numbers. */
 struct mr_column {
-    uint32_t field;     /* its position after --columns, from 1 */
-    unsigned settled;   /* enum mr_shows: plain numbers of these kinds need no further look */
-    uint32_t asked;     /* the first sign that it had */
-    uint64_t exception; /* the offset of a number without that sign */
+    uint32_t field;   /* its position after --columns, from 1 */
+    unsigned settled; /* enum mr_shows: plain numbers of these kinds need no further look */
+    bool has_plain;   /* A number without a currency or percent sign has been noted. */
+    bool is_deferred; /* Its numbers may never be used, so the reader notes their signs if they are. */
+    uint32_t sign;    /* of the last number that needed a look */
+    uint32_t use;     /* under which forms.h compares those signs */
     struct mr_evidence evidence;
     struct mr_term bound;       /* of its condition, if that is a short number; otherwise MR_TERM_EMPTY */
     const struct mr_type *type; /* of the column of a condition that compares by it, or NULL */
@@ -30,7 +32,8 @@ struct mr_column {
 /* The buffers that only rows.c uses. */
 struct mr_rows_space {
     struct buf number, filled, key;
-    struct buf copied; /* a byte of MR_COPIES bits for each column */
+    struct buf copied;       /* a byte of MR_COPIES bits for each column */
+    struct mr_column *typed; /* for each type, unless its column was declared */
 };
 
 /* The caller sets the first five fields, and keeps the offset of `place` at the current row. */
@@ -64,8 +67,9 @@ struct mr_line {
     size_t fields, length; /* `fields` may stop at the last declared column, while `length` covers the record */
 };
 
-/* Counts the header and resolves --where. Returns 0, or -EINVAL and `why`. Close the rows in either case. */
-int mr__rows_open(struct mr_rows *r, struct buf *why);
+/* Counts the header, and resolves --where and --type. `side` matters only in a join. Returns 0, or -EINVAL and `why`.
+ * Close the rows in either case. */
+int mr__rows_open(struct mr_rows *r, enum mr_join_side side, struct buf *why);
 /* Returns `rc`, or a negative error and `why` if the records have an `error`. */
 int mr__rows_close(struct mr_rows *r, int rc, struct buf *why);
 
@@ -154,19 +158,26 @@ bool mr__rows_sort_number(struct mr_rows *r, struct mr_column *column, uint32_t 
  * have that type. `column` is NULL unless it was declared. */
 bool mr__rows_typed_key(struct mr_rows *r, const struct mr_type *type, struct mr_column *column, struct mr_typed *cell,
                         struct buf *out);
+/* Replaces the cell of a key with the one spelling that its --type gives to equal values, which is valid until the next
+ * call. Returns false and a `problem` if the cell does not have that type. */
+bool mr__rows_spell(struct mr_rows *r, uint32_t column, enum mr_spelling spelling, struct slice *cell,
+                    struct slice rest);
+/* Appends the ranked cell of types.h for min and max. Returns false
+ * and a `problem` if the cell does not have the type, or if the job `adds` such cells. */
+bool mr__rows_rank(struct mr_rows *r, const struct mr_type *type, bool adds, struct mr_typed cell, struct buf *out);
 /* Appends the period of a key whose cell is not empty. `rest` is the line after it, in which the time may continue. */
 enum mr_time_fault mr__rows_period(struct mr_rows *r, const struct selection *selection, size_t key, struct slice cell,
                                    struct slice rest, struct buf *out);
 /* Makes its fault the `problem`. */
 void mr__rows_blame_time(struct mr_rows *r, uint32_t column, struct slice cell, enum mr_time_fault fault);
 /* Appends the remedy for a cell that has remained something other than a number or time. */
-void mr__rows_advise(struct mr_rows *r, const struct mr_column *column, struct slice cell, struct buf *out);
+void mr__rows_advise(struct mr_rows *r, uint32_t column, struct slice cell, struct buf *out);
 
 /* Returns true if mr__rows_number() would do nothing, provided that the cell has only digits, a point and a minus. */
 static inline bool mr__column_is_settled(const struct mr_column *column, struct slice cell)
 {
     const size_t group = sizeof ".234" - 1;
-    if (!(column->evidence.shows & MR_SHOWS_NUMBER)) return false;
+    if (!column->has_plain) return false;
     if (cell.n > group && cell.p[cell.n - group] == '.') {
         size_t first = cell.p[0] == '-';
         if (cell.n - first < 2 * group && cell.p[first] > '0') return column->settled & MR_SHOWS_BOTH;

@@ -1,6 +1,7 @@
-/* types.h - the option --type COLUMN=text|number|time[:FORMAT[@YEAR]].
+/* types.h - the option --type COLUMN=text|number|time[:FORMAT[@YEAR][@ZONE]].
  *
- * A cell with a type has a key that memcmp() orders. Sorting, conditions, min and max all compare such keys. */
+ * A cell with a type has a key that memcmp() orders. Sorting, conditions, min and max all compare such keys. For
+ * groups and joins, equal values also have one spelling. */
 #ifndef QFS_MR_TABLES_TYPES_H
 #define QFS_MR_TABLES_TYPES_H
 
@@ -8,10 +9,9 @@
 
 struct mr_type {
     enum mr_kind { MR_KIND_TEXT, MR_KIND_NUMBER, MR_KIND_TIME } kind;
-    uint32_t column;  /* of the file */
-    char *format;     /* for strptime(3); NULL: the times of date.h */
-    int year;         /* of a format that has none */
-    const char *text; /* as the user wrote it */
+    uint32_t column;               /* of the file */
+    struct mr_time_format *format; /* NULL: the times of date.h */
+    const char *text;              /* as the user wrote it */
 };
 
 /* A zeroed one is empty. */
@@ -25,17 +25,39 @@ const char *mr__type_next(struct slice *list, struct slice *name);
 
 /* Checks the types of a new job. Returns 0, or -EINVAL and `why`. */
 int mr__types_check(const struct format *f, struct buf *why);
-/* Finds their columns in a header, which may be empty. Returns 0, or -EINVAL and `why`. Free them in either case. */
-int mr__types_open(struct mr_types *t, const struct format *f, struct slice header, const char *path, struct buf *why);
+/* Finds their columns in a header, which may be empty. Returns 0, or -EINVAL and `why` if some column is unknown. Such
+ * a type has the column 0. Free them in either case. */
+int mr__types_open(struct mr_types *t, const struct format *f, struct dialect d, struct slice header, struct buf *why);
+/* The same for one table of a planned join. A number counts the joined columns, and a column of --on that has no type
+ * takes that of its partner. */
+int mr__types_of_join(struct mr_types *t, const struct format *f, enum mr_join_side side, struct buf *why);
 void mr__types_free(struct mr_types *t);
 /* Returns the last type that was given for a column, or NULL. */
 const struct mr_type *mr__type_of(const struct mr_types *t, uint32_t column);
+
+/* `type` may be NULL. Returns true if equal values of its column may be written in several ways. */
+static inline bool mr__type_spells(const struct mr_type *type) { return type && type->kind != MR_KIND_TEXT; }
+/* Likewise. Returns true if its cells are no numbers, so that min and max need them ranked. */
+static inline bool mr__type_ranks(const struct mr_type *type) { return type && type->kind != MR_KIND_NUMBER; }
+/* Returns the type by which a sort key with these flags orders its column, or NULL. Its options override the type. */
+static inline const struct mr_type *mr__type_of_key(const struct mr_types *t, uint32_t column, uint32_t flags)
+{
+    return mr__sorts_plainly(flags) || mr__sorts_by_value(flags) ? mr__type_of(t, column) : NULL;
+}
+
+enum mr_spelling {
+    MR_SPELL_ORDER,  /* bytes for memcmp() */
+    MR_SPELL_GROUP,  /* 5 for 5.0, and a time in its format */
+    MR_SPELL_COMMON, /* the same, but a time as in ISO 8601, so that two formats agree */
+};
 
 struct mr_typed {
     struct slice text; /* without quotes */
     struct slice rest; /* the fields of a log in which a time may continue; may be zeroed */
     bool is_reversed;
-    size_t taken; /* becomes the bytes of `rest` that belong to the cell */
+    enum mr_spelling spelling;
+    enum mr_time_fault fault; /* becomes that of a time */
+    size_t taken;             /* becomes the bytes of `rest` that belong to the cell */
 };
 
 /* Returns false if the format lacks the day or the month that the period would print. */
@@ -44,8 +66,8 @@ enum mr_time_fault mr__type_time(const struct mr_type *type, struct mr_typed *ce
 /* Appends the key of a cell, whose number must be plain. Empty cells come last. Returns false if it has another type.
  */
 bool mr__type_key(const struct mr_type *type, struct mr_typed *cell, struct buf *out);
-/* Appends the reason and the remedy for such a cell. */
-void mr__type_complain(const struct mr_type *type, struct slice cell, struct buf *why);
+/* Appends the reason why such a cell was refused. */
+void mr__type_complain(const struct mr_type *type, const struct mr_typed *cell, struct buf *why);
 
 /* For min and max, a ranked cell is this byte, its key, the text to print, and the u32 length of that text. */
 #define MR_RANKED '\1'

@@ -3,6 +3,7 @@
 #include "mr/tables/zone.h"
 
 #include <ctype.h>
+#include <stdlib.h>
 
 #include "mr/util.h"
 
@@ -61,4 +62,68 @@ int mr__zone_by_name(struct slice word)
     if (length > 1 && length < sizeof zones->name && capitals == length && strchr("TZ", name[length - 1]))
         return is_among(words, name) ? MR_NO_ZONE : MR_UNCLEAR_ZONE;
     return is_among(other_zones, name) ? MR_UNCLEAR_ZONE : MR_NO_ZONE;
+}
+
+/* ---- the zones of the database ---- */
+
+#define DAY_SECONDS (24L * 60 * 60)
+#define KNOWN_DAYS  4096U
+
+struct mr_zone {
+    char *path;
+    struct span {
+        time_t from, to; /* in local time */
+        long offset;
+    } known[KNOWN_DAYS];
+};
+
+/* The C library would take any other file for UTC. */
+struct mr_zone *mr__zone_open(struct slice name)
+{
+    struct mr_zone *zone = xcalloc(1, sizeof *zone);
+    struct buf file = {0};
+    zone->path = str_printf(MR_ZONES "/%.*s", (int)name.n, name.p);
+    bool is_zone = file_read(zone->path, MIB, &file) == 0 && mr__starts_with(buf_slice(&file), slice_str("TZif"));
+    buf_free(&file);
+    if (!is_zone) mr__zone_free(zone);
+    return is_zone ? zone : NULL;
+}
+
+void mr__zone_free(struct mr_zone *zone)
+{
+    if (zone) free(zone->path);
+    free(zone);
+}
+
+static long offset_at(time_t instant) { return localtime_r(&instant, &(struct tm){0})->tm_gmtoff; }
+
+static void set_zone(const char *name)
+{
+    if (name)
+        setenv("TZ", name, true);
+    else
+        unsetenv("TZ");
+    tzset();
+}
+
+/* The C library knows only the zone of the process, which commands inherit. Switching it is slow, so an answer is kept
+ * for its whole day unless the clocks change nearby. */
+bool mr__zone_offset(struct mr_zone *zone, time_t local, long *offset)
+{
+    time_t midnight = local - (local % DAY_SECONDS + DAY_SECONDS) % DAY_SECONDS;
+    struct span *known = &zone->known[(uint64_t)(midnight / DAY_SECONDS) % KNOWN_DAYS];
+    if (local < known->from || local >= known->to) {
+        const char *own = getenv("TZ");
+        char *saved = own ? str_printf("%s", own) : NULL;
+        set_zone(zone->path);
+        long before = offset_at(midnight - DAY_SECONDS), after = offset_at(midnight + 2 * DAY_SECONDS);
+        bool is_before = offset_at(local - before) == before, is_after = offset_at(local - after) == after;
+        set_zone(saved);
+        free(saved);
+        if (before != after && is_before == is_after) return false;
+        *known = before == after ? (struct span){midnight, midnight + DAY_SECONDS, before}
+                                 : (struct span){local, local + 1, is_before ? before : after};
+    }
+    *offset = known->offset;
+    return true;
 }

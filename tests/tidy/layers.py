@@ -96,7 +96,7 @@ SUBFOLDERS = {
     "mr/sched": ".",
     "mr/apps": ". job/warning.h job/programs/context.h tables/grouping.h tables/key_text.h tables/rows.h",
     "mr/input": ". job/format.h job/warning.h",
-    "mr/shuffle": ". job apps/words.h tables/query.h tables/totals.h tables/varint.h",
+    "mr/shuffle": ". job apps/words.h tables/query.h tables/totals.h tables/types.h tables/varint.h",
     "mr/job": ". apps/apps.h input sched shuffle worker/workdir.h each/each.h each/origin.h each/results.h "
               "tables/account.h tables/cells.h tables/date.h tables/forms.h tables/join.h tables/key_text.h "
               "tables/columns.h tables/layout.h "

@@ -111,18 +111,26 @@ static bool knows_names(const struct job *j)
     return f->text.header && (f->table.join.kind || copies_rows(j));
 }
 
-/* Returns true if the result has this column of the input, under the same name or number. */
-static bool keeps_column(const struct job *j, struct slice name)
+/* Returns true if a list like that of --columns has this name, which is no number. */
+static bool is_listed(const char *list, struct slice name)
 {
-    const struct format *f = &j->format;
-    const char *list = mr__summarizes(f) ? f->table.query->by : f->table.columns;
     struct slice item;
-    if (!mr__summarizes(f) && (!copies_rows(j) || !list)) return copies_rows(j);
     for (bool more = list && !mr__number(name, &(int64_t){0}); more;) {
         more = mr__take_name(&list, ",", &item);
         if (slice_eq(item, name)) return true;
     }
     return false;
+}
+
+/* Returns true if the result has this column of the input, under the same name or number. */
+static bool keeps_column(const struct job *j, struct slice name)
+{
+    const struct format *f = &j->format;
+    const struct mr_join_table *tables = f->table.join.tables;
+    if (mr__summarizes(f)) return is_listed(f->table.query->by, name);
+    if (f->table.join.kind)
+        return is_listed(tables[MR_JOIN_INPUT].keys, name) || !is_listed(tables[MR_JOIN_OTHER].keys, name);
+    return copies_rows(j) && (!f->table.columns || is_listed(f->table.columns, name));
 }
 
 /* A job that does not say how to read its columns takes that from the job before it. */
@@ -186,8 +194,9 @@ void mr__handoff_types(const struct job *earlier, const struct mr_options *o, co
 {
     struct slice list = buf_slice(&mr__rules(&earlier->format)->types), name;
     bool sorts = mr__names_summary(o->map) || (o->map && strcmp(o->map, "sort") == 0) || (s->query && s->query->by);
-    bool compares = selects_columns(s) && !s->join.with_n && o->map &&
-                    (sorts || (mr__program_is_built_in(o->map) && o->reduce && strcmp(o->reduce, "none") == 0));
+    bool compares =
+        s->join.with_n || (selects_columns(s) && o->map &&
+                           (sorts || (mr__program_is_built_in(o->map) && !s->extras.sort_keys_n && !o->combine)));
     for (const char *text; compares && (text = mr__type_next(&list, &name));) {
         bool has_names = s->extras.header || o->input_format == MR_IN_JSONL;
         if (has_names) pass_type_of_extremes(&earlier->format, text, name, types, words);

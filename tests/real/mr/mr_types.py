@@ -1,4 +1,5 @@
 """Ordinary tables give the right result, and the options that a refusal names do too."""
+import os
 import re
 import resource
 import shlex
@@ -54,7 +55,7 @@ class OrdinaryRows(Case):
 
     def test_one_equal_cell(self):
         words, joined = "word\na\nword\n", "id\n1\nid\n3\n"
-        self.fails(words, CSV + "--by word", "line 3: 'word' may be data or a further header.*--type 1=text")
+        self.fails(words, CSV + "--by word", "line 3: 'word' may be data or a further header.*--type NAME=text")
         self.gives(words, CSV + "--by word --type 1=text", "a 1|word 1")
         self.gives(words, CSV + "--by word --type 1=text --then --by word", "a 1|word 1")
         self.gives("term\na\nword\nTerm\n", CSV + "--compute count", "3")
@@ -82,6 +83,31 @@ class OrdinaryRows(Case):
             self.gives("%k,v\nk,v\n%a,1\nb,2\n", CSV + f"--by {key} --comment %", "b 1", warning="header on line 2")
         self.fails("k,v\na,1\nSource: census\n", CSV + "--compute count", "has 1 field")
 
+    def test_quotes_in_comments(self):
+        rows = 'a,"1\n#,"\n' * 30
+        for comment in '#,"open', '#,"closed" and more', '#,"open\nb,2\n#close",':
+            table, count = f"{comment.split()[0]}\nk,v\n{rows}{comment}\n{rows}{comment}", 60 + 2 * ("b,2" in comment)
+            for text, size in (table, "1M"), (table, "100"), (table.replace("\n", "\r"), "1M"):
+                self.gives(text, CSV + f"--compute count:k --comment '#' --split-size {size}", str(count),
+                           warning="header on line 2")
+        self.gives('k;v\n#;"x\na;1\n', "--header --by k --comment '#'", "a 1", warning="separator")
+        write("other", '#,"x\na,2\n')
+        self.gives('#"\na,1,x\n', "--input-format csv --app join --with other --on 1 --comment '#'", "a 1 x 2")
+
+    def test_totals_take_no_place_in_a_ranking(self):
+        table = "k,v\na,1\nb,2\nTotal,3\n"
+        self.fails(table, CSV + "--sort-key v:r --limit 1", "seems to hold totals.*--where")
+        self.gives(table, CSV + "--sort-key v:r --limit 1 --where k!=Total", "b,2")
+        self.gives(table, CSV + "--sort-key k --limit 1", "Total,3")
+
+    def test_signs_of_unused_rows(self):
+        write("other", "k,rent\na,$2\nb,€3\n")
+        table, join = "k,v\n" + "a,$1\nc,€1\nc,1\n" * 20, CSV + "--with other --on k --compute sum:v,sum:rent"
+        self.gives(table, join, "20 40")
+        self.gives(table, CSV + "--where k=a --compute sum:v", "20")
+        self.fails(table, join + " --join left", r"'\$1' and '€1'")
+        self.fails(table + "b,$1\n", join, r"'\$2' and '€3'")
+
 
 class Bytes(Case):
     def test_keys_are_not_altered(self):
@@ -97,7 +123,7 @@ class Types(Case):
         self.gives(DAYS, US + "--sort-key d:r --limit 1", "b,1/2/2024")
         self.gives(DAYS, US + "--compute min:d,max:d --split-size 9", "11/05/2023 1/2/2024")
         self.gives(DAYS, US + "--by month:d --where d!=", "2023-11 1|2023-12 1|2024-01 1")
-        self.gives(DAYS, US + "--by d --sort-key d", "11/05/2023 1|12/31/2023 1|1/2/2024 1| 1")
+        self.gives(DAYS, US + "--by d --sort-key d", "11/05/2023 1|12/31/2023 1|01/02/2024 1| 1")
         self.gives(DAYS, US + "--by k --compute max:d --sort-key max:d --limit 1", "a 12/31/2023")
         for condition in "d>12/31/2023", "d>=2024-01-01", "d=01/02/2024":
             self.gives(DAYS, US + "--where " + condition, "b,1/2/2024")
@@ -119,7 +145,75 @@ class Types(Case):
         self.gives(table, CSV + "--type v=number --where v=10.0", "10|1e+01")
         self.gives(table, CSV + "--where v=10", "10|1e+01")
         self.gives('{"v":"b"}\n{"v":"a"}\n', "--input-format jsonl --type v=text --compute max:v", "b")
-        self.fails(table, CSV + "--type w=text --sort-key v", "--type names 'w'")
+        self.fails(table, CSV + "--type w=text --sort-key v", "--type 'w=text' names no column")
+
+    def test_equal_values_are_one_key(self):
+        for times in 1, 30:
+            table, job = "v,w\n" + '5,1\n5.0,1\n05e0,1\n"1,200.50",1\n-0.0,1\n0,1\n' * times, CSV + "--type v=number "
+            for how in "--by v", "--by v --compute sum:w", "--columns v --reduce count", "--columns v,w --reduce sum":
+                self.gives(table, job + how, f"0 {2 * times}|1200.5 {times}|5 {3 * times}")
+            self.gives(table, job + "--by v --reduce uniq", "0 1|1200.5 1|5 1")
+            self.gives(table, job + "--columns v,w --key-fields 2 --reduce count", f"0 1 {2 * times}|1200.5 1 {times}|5 1 {3 * times}")
+            self.gives(table, job + "--compute distinct:v", "3")
+            self.gives(table, job + "--sort-key v --set unique=1", '-0.0,1|5,1|"1,200.50",1')
+            self.gives(table, job + "--where w=1 --then --columns v --reduce count --then --compute count", "3")
+        self.gives("d\n1/2/2024\n01/02/2024\n1/1/0001\n", US + "--by d --sort-key d", "01/01/0001 1|01/02/2024 2")
+        self.gives("d\n2024-05-31T08:00:00.50+02\n2024/05/31 6:00:00.5\n20240531\n", CSV + "--type d=time --by d",
+                   "2024-05-31 1|2024-05-31T06:00:00.5Z 2")
+        self.gives('v\n1.200\n"2,5"\n', CSV + "--type v=number --by v --decimal-mark , --sort-key v", "2.5 1|1200 1")
+        self.fails('v\n1.200\n"2,5"\n', CSV + "--type v=number --by v", "'1.200' is ambiguous")
+        self.fails("v\n$5\n€5\n", CSV + "--type v=number --by v", "differ in a currency")
+        self.fails("v\n5\nx\n", CSV + "--type v=number --by v", "'x' does not fit")
+
+    def test_fractions(self):
+        table = "t\n1.2.24 1:00:05.25 PM\n1.2.24 1:00:05 PM\n1.2.24 1:00:05.250 PM\n1.2.24 2:00:05.1 AM\n"
+        job = CSV + "--type 't=time:%d.%m.%y %I:%M:%S.%f %p' "
+        self.gives(table, job + "--by t --sort-key t",
+                   "01.02.24 02:00:05.1 AM 1|01.02.24 01:00:05 PM 1|01.02.24 01:00:05.25 PM 2")
+        self.gives(table, job + "--where t>2024-02-01T13:00:05.2 --compute count", "2")
+
+    def test_named_zone(self):
+        table = "t\n2024-01-31 22:15 ET\n2024-07-31 22:15 ET\n2024-11-03 00:30 ET\n2024-11-03 02:30 ET\n"
+        job = CSV + "--type 't=time:%F %R ET@America/New_York' --by hour:t"
+        self.fails(table, CSV + "--by hour:t", "certain zone.*--type")
+        self.gives(table, job, "2024-02-01T03:00 1|2024-08-01T02:00 1|2024-11-03T04:00 1|2024-11-03T07:00 1")
+        for twice_or_never in "2024-11-03 01:30", "2024-03-10 02:30":
+            self.fails(f"{table}{twice_or_never} ET\n", job, "change of the clocks")
+        for zone in "America/Gotham", "zone.tab":
+            self.fails(table, job.replace("America/New_York", zone), "a zone in /usr/share/zoneinfo")
+        self.gives("Jul  1 01:00:00 a\n", "--field-separator blanks --type '1=time:%b %d %T@2024@Europe/Paris' "
+                   "--by day:1 --reduce 'cut -f1; echo $TZ.'", f"2024-06-30|{os.environ.get('TZ', '')}.")
+
+    def test_join(self):
+        write("other", "id,since\n5.0,31.12.2023\n5e0,1.2.2024\n")
+        table, join = "k,d\n5,1/2/2024\n05,12/31/2023\n6,1/2/2024\n", US + "--with other --on k=id "
+        for key in "k", "id", "1":
+            self.gives(table, f"{join} --type {key}=number --type since=time:%d.%m.%Y --by d --compute max:since "
+                              "--sort-key d", "12/31/2023 1.2.2024|01/02/2024 1.2.2024")
+        self.gives(table, join + "--type k=number --type 3=time:%d.%m.%Y --compute min:3", "31.12.2023")
+        self.gives(table, join + "--app join --type id=number --where d<2024-01-01 --then --by d", "12/31/2023 2")
+        self.gives(table, US + "--app join --with other --on d=since --type since=time:%d.%m.%Y", "05 12/31/2023 5.0")
+        self.gives(table, f"{CSV} --type k=number --by k --then {CSV} --with other --on k=id --compute sum:count", "4")
+        self.fails(table, join + "--type x=text --by d", "--type 'x=text' names no column")
+        write("other", "id,x\n" + "".join(f"{n}.0,{'x' * 90}\n" for n in range(90000)))
+        self.gives(table, join + "--app join --type k=number --memory 8M --then --by k", "5 2|6 1")
+
+    def test_reducers(self):
+        for times in 1, 30:
+            table = DAYS + "a,11/05/2023\n" * times
+            self.gives(table, US + "--map identity --reduce max --split-size 90", "a 12/31/2023|b 1/2/2024|c ")
+            self.gives(table, CSV + "--type d=text --map identity --reduce min", "a 11/05/2023|b 1/2/2024|c ")
+        self.gives("k,v\na,1\na,2\n", CSV + "--type v=number --map identity --reduce mean", "a 1.5")
+        self.fails(DAYS, US + "--map identity --reduce mean", "no sum or mean")
+
+    def test_rows_far_from_the_end_give_the_same(self):
+        table = DAYS + DAYS[4:] * 29
+        self.gives(table, US + "--by k --compute min:d,count:d,distinct:d", "a 11/05/2023 60 2|b 1/2/2024 30 1|c  0 0")
+        self.gives(table, US + "--sort-key d:r --limit 31", "b,1/2/2024|" * 30 + "a,12/31/2023")
+        self.gives("v\n" + "9\n10\n" * 60, CSV + "--type v=text --sort-key v --limit 60", "|".join(["10"] * 60))
+        self.gives("v\n9\n10\n" + "11\n" * 60, CSV + "--type v=text --compute min:v,max:v", "10 9")
+        self.gives("d\n2024-05-31\n" + "2024-01-01\n" * 30, CSV + "--compute max:d", "2024-05-31")
+        self.fails("d\n2024-02-31\n" + "2024-01-01\n" * 30, CSV + "--compute max:d", "line 2")
 
     def test_mixed_column(self):
         for job, expected in (("--sort-key d:r", "b,2022-07|a,2021-03-04"),
@@ -166,7 +260,7 @@ class Types(Case):
         self.gives(DAYS, US + "--by k --compute max:d --then --sort-key max_d:r --limit 1", "b 1/2/2024")
         self.gives("k,v\na,10\nb,9\n", CSV + "--type v=text --by k --compute min:v --then --compute max:min_v", "9")
         self.gives(DAYS, US + "--where k!=c --then --sort-key d:r --limit 1", "b,1/2/2024")
-        self.gives(DAYS, US + "--by d --then --compute max:d", "1/2/2024")
+        self.gives(DAYS, US + "--by d --then --compute max:d", "01/02/2024")
         self.gives('k,v\n"a,b",1\n', CSV + "--where v>0 --then --by k --compute sum:v", "a,b 1")
 
 
