@@ -140,32 +140,44 @@ void mr__remove_in(const char *dir, const char *name)
     free(path);
 }
 
-static int write_path(const char *path, struct slice text, bool sync)
+/* Returns the open file, or a negative error. */
+static int write_path(const char *path, struct slice text)
 {
     int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0666);
     if (fd < 0) return -errno;
     int rc = file_write_all(fd, text.p, text.n);
-    if (rc == 0 && sync && fsync(fd) < 0 && errno != EINVAL) rc = -errno;
-    close(fd);
-    return rc;
+    if (rc < 0) close(fd);
+    return rc < 0 ? rc : fd;
 }
 
 int mr__write_file(const char *dir, const char *name, struct slice text)
 {
     char *path = str_printf("%s/%s", dir, name), *temp = str_printf("%s/%s.new", dir, name);
-    int rc = write_path(temp, text, false);
+    int fd = write_path(temp, text), rc = fd < 0 ? fd : 0;
+    if (fd >= 0) close(fd);
     if (rc == 0 && rename(temp, path) < 0) rc = -errno;
     free(path);
     free(temp);
     return rc;
 }
 
+int mr__write_all_new(const char *dir, const struct mr_new_file *files, size_t count)
+{
+    if (count == 0) return 0;
+    if (!files->name) return mr__write_all_new(dir, files + 1, count - 1);
+    char *path = str_printf("%s/%s", dir, files->name);
+    int fd = write_path(path, files->text);
+    free(path);
+    if (fd < 0) return fd;
+    int rc = mr__write_all_new(dir, files + 1, count - 1);
+    if (rc == 0 && fsync(fd) < 0 && errno != EINVAL) rc = -errno;
+    close(fd);
+    return rc;
+}
+
 int mr__write_new(const char *dir, const char *name, struct slice text)
 {
-    char *path = str_printf("%s/%s", dir, name);
-    int rc = write_path(path, text, true);
-    free(path);
-    return rc;
+    return mr__write_all_new(dir, &(struct mr_new_file){name, text}, 1);
 }
 
 uint64_t mr__now(void)

@@ -58,6 +58,12 @@ void mr__remove_in(const char *dir, const char *name);           /* a file or a 
 int mr__write_file(const char *dir, const char *name, struct slice text);
 /* The same where nobody looks yet, in fewer steps; it stays after a power cut. */
 int mr__write_new(const char *dir, const char *name, struct slice text);
+/* The same for several files. It writes all before it syncs the first, so that one commit serves them all. */
+struct mr_new_file {
+    const char *name; /* NULL: it is left out */
+    struct slice text;
+};
+int mr__write_all_new(const char *dir, const struct mr_new_file *files, size_t count);
 uint64_t mr__now(void);                                          /* monotonic nanoseconds */
 
 #endif

@@ -29,6 +29,14 @@ void *mr__pages_new(size_t bytes)
     return pages;
 }
 
+/* A small job would spend a tenth of its time on clearing huge pages. */
+void *mr__pages_growing(size_t bytes)
+{
+    void *pages = mr__pages_new(bytes);
+    (void)madvise(pages, min_u64(bytes, SMALL_BLOCK / 4), MADV_NOHUGEPAGE);
+    return pages;
+}
+
 void mr__pages_free(void *pages, size_t bytes) { check(!pages || munmap(pages, bytes) == 0); }
 
 size_t mr__pages_affordable(size_t bytes)

@@ -40,7 +40,7 @@ struct mr_groups *mr__groups_new(struct mr_shape shape, uint64_t memory)
     struct mr_groups *t = xcalloc(1, sizeof *t);
     t->shape = shape;
     t->memory = max_u64(mr__pages_affordable(min_u64(memory, MEMORY_MAX)), MEMORY_MIN);
-    t->heap = mr__pages_new(t->memory);
+    t->heap = mr__pages_growing(t->memory);
     t->used = GROUP_FIRST;
     t->slots_n = FIRST_SLOTS;
     t->slots = mr__pages_new(FIRST_SLOTS * GROUP_WORD);

@@ -103,25 +103,31 @@ void mr__join_summary_free(struct mr_join_summary *s)
     free(s);
 }
 
-static inline bool read_cell(struct mr_join_summary *s, const struct source *source, struct mr_line line, bool is_ascii)
+static bool read_slowly(struct mr_join_summary *s, const struct source *source, const struct mr_line *line,
+                        struct slice field)
+{
+    size_t end = min_u64((size_t)(field.p + field.n - line->text) + 1, line->length);
+    buf_clear(&s->row->rows->problem);
+    return !mr__rows_is_invalid(s->row->rows, field) &&
+           mr__summary_read(s->row, source->index, field, slice_of(line->text + end, line->length - end));
+}
+
+static inline __attribute__((always_inline)) bool read_cell(struct mr_join_summary *s, const struct source *source,
+                                                            const struct mr_line *line, bool is_ascii)
 {
     struct mr_cell *cell = &s->row->cells[source->index];
-    size_t start = source->column < line.fields ? line.starts[source->column] : line.length;
-    size_t end = source->column < line.fields ? line.starts[source->column + 1] - 1 : line.length;
-    struct slice field = slice_of(line.text + start, end - start);
+    size_t start = source->column < line->fields ? line->starts[source->column] : line->length;
+    size_t end = source->column < line->fields ? line->starts[source->column + 1] - 1 : line->length;
+    struct slice field = slice_of(line->text + start, end - start);
     cell->text = (struct slice){0};
     if (source->number && mr__term_parse(field, &cell->term) && mr__column_is_settled(source->number, field))
         return true;
     *cell = (struct mr_cell){.term.scale = MR_TERM_EMPTY, .text = field};
-    if (source->is_text && is_ascii && mr__is_bare_key(field)) return true;
-    end = min_u64(end + 1, line.length);
-    buf_clear(&s->row->rows->problem);
-    return !mr__rows_is_invalid(s->row->rows, field) &&
-           mr__summary_read(s->row, source->index, field, slice_of(line.text + end, line.length - end));
+    return (source->is_text && is_ascii && mr__is_bare_key(field)) || read_slowly(s, source, line, field);
 }
 
 /* The input has the other table's cells in the reverse order. */
-bool mr__join_summary_entry(struct mr_join_summary *s, struct mr_line line, struct buf *out)
+bool mr__join_summary_entry(struct mr_join_summary *s, const struct mr_line *line, struct buf *out)
 {
     struct mr_rows *rows = s->row->rows;
     buf_clear(out);
@@ -183,17 +189,18 @@ static inline void add_joined(struct mr_join_summary *s, const uint8_t *at, stru
     mr__summary_add(s->row, folder);
 }
 
-uint64_t mr__join_summary_add(struct mr_join_summary *s, struct mr_line line, bool is_ascii, struct mr_matches matches,
-                              struct mr_folder *folder)
+uint64_t mr__join_summary_add(struct mr_join_summary *s, const struct mr_line *line, bool is_ascii,
+                              struct mr_matches *matches, struct mr_folder *folder)
 {
     struct slice first = {0}, entry;
     uint64_t added = 1;
     for (size_t i = 0; i < s->own_n; i++)
         if (!read_cell(s, &s->sources[i], line, is_ascii)) return 0;
-    if (mr__matches_next(&matches, &first) && refuse_match(s->row->rows, first)) return 0;
-    for (struct mr_matches further = matches; further.next && mr__matches_next(&further, &entry);)
+    if (mr__matches_next(matches, &first) && refuse_match(s->row->rows, first)) return 0;
+    for (struct mr_matches further = {matches->entries, matches->next, matches->last};
+         mr__matches_next(&further, &entry);)
         if (refuse_match(s->row->rows, entry)) return 0;
     add_joined(s, first.n ? first.p + 1 : NULL, folder);
-    for (; matches.next && mr__matches_next(&matches, &entry); added++) add_joined(s, entry.p + 1, folder);
+    for (; mr__matches_next(matches, &entry); added++) add_joined(s, entry.p + 1, folder);
     return added;
 }

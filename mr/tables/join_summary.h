@@ -21,11 +21,11 @@ void mr__join_summary_free(struct mr_join_summary *s);
 
 /* Writes the entry for a row of the other table. A bad cell makes only the rows bad that match it, so it returns false
  * and a `problem` only for an ambiguous number. */
-bool mr__join_summary_entry(struct mr_join_summary *s, struct mr_line line, struct buf *out);
+bool mr__join_summary_entry(struct mr_join_summary *s, const struct mr_line *line, struct buf *out);
 
 /* Adds a row of the input once for each match, or once with empty cells if it has none. `is_ascii` is as in struct
  * mr_row. Returns how often it did, or 0 and a `problem`. */
-uint64_t mr__join_summary_add(struct mr_join_summary *s, struct mr_line line, bool is_ascii, struct mr_matches matches,
-                              struct mr_folder *folder);
+uint64_t mr__join_summary_add(struct mr_join_summary *s, const struct mr_line *line, bool is_ascii,
+                              struct mr_matches *matches, struct mr_folder *folder);
 
 #endif

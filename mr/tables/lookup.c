@@ -7,24 +7,24 @@
 #include "mr/shuffle/arena.h"
 #include "mr/shuffle/sorted.h"
 
-#define LINK_BYTES   8U
-#define LENGTH_BYTES 4U
-#define HEAD_BYTES   16U
 #define HASH_BITS    64U
+#define SPARSE_SLOTS 8192U
 #define TAG_BITS     16U
 #define TAG_MASK     ((1U << TAG_BITS) - 1)
 
-static uint64_t slots_for(uint64_t rows) { return rows + rows / 2 + 1; }
+/* A small table can afford free slots, which let most searches end at the first. */
+static uint64_t slots_for(uint64_t rows) { return max_u64(rows + rows / 2, min_u64(8 * rows, SPARSE_SLOTS)) + 1; }
 
 uint64_t mr__lookup_memory(uint64_t rows, uint64_t bytes)
 {
-    return slots_for(rows) * sizeof(uint64_t) + rows * HEAD_BYTES + bytes;
+    return slots_for(rows) * sizeof(uint64_t) + rows * MR_LOOKUP_HEAD_BYTES + bytes;
 }
 
 void mr__lookup_open(struct mr_lookup *lookup, uint64_t rows, uint64_t bytes)
 {
     check(!lookup->slots);
-    *lookup = (struct mr_lookup){.slots_n = slots_for(rows), .rows_left = rows, .capacity = rows * HEAD_BYTES + bytes};
+    *lookup = (struct mr_lookup){
+        .slots_n = slots_for(rows), .rows_left = rows, .capacity = rows * MR_LOOKUP_HEAD_BYTES + bytes};
     lookup->slots = mr__pages_new(mr__lookup_memory(rows, bytes));
     lookup->entries = (uint8_t *)(lookup->slots + lookup->slots_n);
 }
@@ -45,7 +45,10 @@ static uint8_t *entry_of(const struct mr_lookup *lookup, uint64_t slot)
     return lookup->entries + (slot >> TAG_BITS) - 1;
 }
 
-static struct slice key_of(const uint8_t *entry) { return slice_of(entry + HEAD_BYTES, load_u32(entry + LINK_BYTES)); }
+static struct slice key_of(const uint8_t *entry)
+{
+    return slice_of(entry + MR_LOOKUP_HEAD_BYTES, load_u32(entry + MR_LOOKUP_LINK_BYTES));
+}
 
 /* Returns the first slot from `at` that is empty or has these bits of the hash. One slot is always empty. */
 static uint64_t candidate(const struct mr_lookup *lookup, uint64_t at, uint64_t hash)
@@ -74,18 +77,18 @@ void mr__lookup_prefetch_entry(const struct mr_lookup *lookup, uint64_t hash)
     uint64_t slot = lookup->slots[candidate(lookup, home_of(lookup, hash), hash)];
     if (!slot) return;
     __builtin_prefetch(entry_of(lookup, slot));
-    __builtin_prefetch(entry_of(lookup, slot) + HEAD_BYTES);
+    __builtin_prefetch(entry_of(lookup, slot) + MR_LOOKUP_HEAD_BYTES);
 }
 
 bool mr__lookup_add(struct mr_lookup *lookup, uint64_t hash, struct slice key, struct slice value)
 {
     uint64_t offset = lookup->used;
-    uint64_t size = HEAD_BYTES + key.n + value.n;
+    uint64_t size = MR_LOOKUP_HEAD_BYTES + key.n + value.n;
     check(key.n <= UINT32_MAX && value.n <= UINT32_MAX);
     if (lookup->rows_left == 0 || size > lookup->capacity - offset) return false;
     uint8_t *entry = lookup->entries + offset;
     uint64_t *slot = slot_of(lookup, hash, key);
-    record_store(entry + LINK_BYTES, key, value);
+    record_store(entry + MR_LOOKUP_LINK_BYTES, key, value);
     store_u64(entry, *slot ? load_u64(entry_of(lookup, *slot)) : offset);
     if (*slot) store_u64(entry_of(lookup, *slot), offset);
     *slot = (offset + 1) << TAG_BITS | (hash & TAG_MASK);
@@ -100,13 +103,4 @@ struct mr_matches mr__lookup_find(const struct mr_lookup *lookup, uint64_t hash,
     if (!slot) return (struct mr_matches){0};
     const uint8_t *last = entry_of(lookup, slot);
     return (struct mr_matches){lookup->entries, lookup->entries + load_u64(last), last};
-}
-
-bool mr__matches_next(struct mr_matches *matches, struct slice *value)
-{
-    const uint8_t *entry = matches->next;
-    if (!entry) return false;
-    *value = slice_of(entry + HEAD_BYTES + key_of(entry).n, load_u32(entry + LINK_BYTES + LENGTH_BYTES));
-    matches->next = entry == matches->last ? NULL : matches->entries + load_u64(entry);
-    return true;
 }

@@ -5,6 +5,9 @@
 
 #include "base/base.h"
 
+#define MR_LOOKUP_LINK_BYTES 8U
+#define MR_LOOKUP_HEAD_BYTES 16U /* of an entry: its link and two lengths */
+
 /* A zeroed one is closed. */
 struct mr_lookup {
     uint64_t *slots;
@@ -33,6 +36,15 @@ struct mr_matches {
 };
 
 struct mr_matches mr__lookup_find(const struct mr_lookup *lookup, uint64_t hash, struct slice key);
-bool mr__matches_next(struct mr_matches *matches, struct slice *value);
+
+static inline bool mr__matches_next(struct mr_matches *matches, struct slice *value)
+{
+    const uint8_t *entry = matches->next;
+    if (!entry) return false;
+    const uint8_t *lengths = entry + MR_LOOKUP_LINK_BYTES;
+    *value = slice_of(entry + MR_LOOKUP_HEAD_BYTES + load_u32(lengths), load_u32(lengths + sizeof(uint32_t)));
+    matches->next = entry == matches->last ? NULL : matches->entries + load_u64(entry);
+    return true;
+}
 
 #endif
