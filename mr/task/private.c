@@ -6,18 +6,21 @@
  * Most tasks leave their TMPDIR empty. It is then renamed for the next task, which costs much less than a new one. */
 #include "mr/task/private.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
+#include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #include "mr/job/programs/environment.h"
 #include "mr/job/programs/shipped.h"
 #include "mr/job/plan/split.h"
 #include "mr/job/programs/tree.h"
-#include "mr/task/slot.h"
 #include "mr/util.h"
 #include "util/listing.h"
 
@@ -102,12 +105,33 @@ static int enter_work(struct private_dirs *p, const char *dir, struct buf *why)
     return 0;
 }
 
+/* Finds the lowest number that no other running task of this host has, in any job. Returns a descriptor that reserves
+ * it until it is closed, or a negative errno.
+ *
+ * A number is the name of a socket in the abstract namespace, which all users share. The kernel frees it when its
+ * process dies, and no file remains. Nobody can connect, because the socket does not listen. */
+static int reserve_slot(unsigned *number)
+{
+    struct sockaddr_un address = {.sun_family = AF_UNIX};
+    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd < 0) return -errno;
+    for (*number = 0;; ++*number) {
+        int length = snprintf(address.sun_path + 1, sizeof address.sun_path - 1, "quorumfs-mr-slot-%u", *number);
+        socklen_t size = (socklen_t)(offsetof(struct sockaddr_un, sun_path) + 1 + (size_t)length);
+        if (bind(fd, (const struct sockaddr *)&address, size) == 0) return fd;
+        if (errno != EADDRINUSE) break;
+    }
+    int rc = -errno;
+    close(fd);
+    return rc;
+}
+
 /* A sandbox may forbid sockets. Most programs need no slot, so the variable is then empty. */
 static void take_slot(struct private_dirs *p)
 {
     char text[MR_DECIMAL_MAX] = "";
     unsigned number = 0;
-    p->slot = mr__slot_take(&number);
+    p->slot = reserve_slot(&number);
     if (p->slot >= 0) snprintf(text, sizeof text, "%u", number);
     mr__private_set(p, "MR_SLOT", text);
 }
