@@ -40,7 +40,7 @@ struct mr_pass {
     struct collator *collator;
     /* The fields of the key, then the values of the totals or the sort keys, and then the other columns of a sort: */
     size_t keys_n, values_n, copied_n;
-    struct source_field fields[];
+    struct source_field *fields;
 };
 
 /* ---- planning ---- */
@@ -150,12 +150,13 @@ struct mr_pass *mr__pass_new(enum mr_aim aim, struct mr_rows *rows, const struct
     if (aim == MR_AIM_SORT && !suits_sort(rows, selection)) aim = MR_AIM_OTHER;
     if (aim == MR_AIM_OTHER && (!q || f->input == MR_IN_JSONL || mr__divides_at_blanks(f))) return NULL;
     size_t room = selection->count + f->key_fields + 1 + f->order.keys_n + (q ? q->keys_n + q->values_n : 0);
-    struct mr_pass *p = xmalloc(sizeof *p + room * sizeof *p->fields);
+    struct mr_pass *p = xmalloc(sizeof *p);
     *p = (struct mr_pass){.aim = aim,
                           .rows = rows,
                           .selection = selection,
                           .out = out,
                           .collator = xcalloc(1, sizeof *p->collator),
+                          .fields = xcalloc(room, sizeof *p->fields),
                           .missing = q && q->missing ? rows->missing : NULL,
                           .dialect = rows->dialect,
                           .least = max_u64(selection->width, mr__rows_highest(rows, selection->highest)),
@@ -182,6 +183,7 @@ void mr__pass_free(struct mr_pass *p)
     mr__collator_free(p->collator);
     free(p->collator);
     free(p->cells);
+    free(p->fields);
     free(p);
 }
 
