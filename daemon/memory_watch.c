@@ -75,7 +75,8 @@ void memory_watch_start(const struct trace *trace)
     pthread_attr_t attributes;
     pthread_t thread;
     copy = *trace;
-    /* The arena of each thread would reserve 64 MiB, and the two threads that run the loop could not reuse each other's. */
+    /* The arena of each thread would reserve 64 MiB. The two threads that run the loop (io/deputy.h) must also be able
+     * to reuse the memory that the other has allocated. */
     mallopt(M_ARENA_MAX, 1);
     pthread_attr_init(&attributes);
     pthread_attr_setstacksize(&attributes, STACK_BYTES);

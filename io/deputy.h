@@ -5,8 +5,8 @@
  * happens, and the first thread returns to the loop.
  *
  * If an event or a timer does come, the deputy takes over the loop for good, and the first thread becomes the deputy
- * when its call returns. A hanging disk therefore never stops the loop. Only one of the two runs the loop at a time, but
- * the loop's code must not depend on which.
+ * when its call returns. A hanging disk therefore never stops the loop. Only one of the two runs the loop at a time,
+ * but the loop's code must not depend on which.
  *
  * Gain: on three hosts, a lone commit takes 0.88 of the processor time, and 10 instead of 14 wake-ups (medians of 24
  * rounds). `bench/run shell --rows 'lone-*'` has that load. */

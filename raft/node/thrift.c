@@ -4,7 +4,7 @@
 
 #define ENTRY_BYTES_MAX ((uint64_t)32 * KIB)  /* Larger writes cost by their size, so collecting them saves little. */
 #define HELD_BYTES_MAX  ((uint64_t)128 * KIB) /* A link of 1 Gbit/s carries this in a millisecond. */
-#define HELD_MAX        48u                   /* A follower that lacks more than 64 entries is not chosen as a successor. */
+#define HELD_MAX        48u /* A follower that lacks more than 64 entries is not chosen as a successor. */
 
 struct thrift {
     struct raft_msg held; /* an APPEND that stands for all collected ones, unless `n` is 0 */

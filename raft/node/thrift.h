@@ -1,13 +1,14 @@
 /* thrift.h - spares a stream of small entries the writes that its commits do not need. Private to raft/node.
  *
- * Entries form a stream while they are less than THRIFT_NS apart. The leader then sends each one at once only to as many
- * followers as the commit needs, and chooses those that acknowledged the previous entry first. For the others it collects
- * the entries into batches. To the core, this is only a delay in the network, so a commit still needs a majority.
+ * Entries form a stream while they are less than THRIFT_NS apart. The leader then sends each one at once only to as
+ * many followers as the commit needs, and chooses those that acknowledged the previous entry first. For the others it
+ * collects the entries into batches. To the core, this is only a delay in the network, so a commit still needs a
+ * majority.
  *
- * A batch leaves when the stream pauses for THRIFT_NS. That is also how long a commit waits, once, for a chosen follower
- * that has failed. Otherwise a batch leaves after a quarter of the heartbeat interval, together with the newest entry.
- * The followers race for that entry, so the fastest ones are chosen again. Nodes that share a disk delay each other's
- * writes, and therefore treat every small entry as part of a stream.
+ * A batch leaves when the stream pauses for THRIFT_NS. That is also how long a commit waits, once, for a chosen
+ * follower that has failed. Otherwise a batch leaves after a quarter of the heartbeat interval, together with the
+ * newest entry. The followers race for that entry, so the fastest ones are chosen again. Nodes that share a disk delay
+ * each other's writes, and therefore treat every small entry as part of a stream.
  *
  * Gain: on three hosts, a lone commit takes 0.8 of the processor time, and 14 instead of 19 wake-ups (medians of 24
  * rounds). `bench/run shell --rows 'lone-*'` has that load. */

@@ -43,7 +43,8 @@ ssize_t pwrite(int fd, const void *p, size_t n, off_t off)
 
 static void submit(struct disk_io *io, void (*done)(struct disk_io *io, int64_t result))
 {
-    *io = (struct disk_io){.op = DISK_WRITE, .lane = DISK_LANE_LOG, .name = "log", .p = page, .n = sizeof page, .done = done};
+    *io = (struct disk_io){
+        .op = DISK_WRITE, .lane = DISK_LANE_LOG, .name = "log", .p = page, .n = sizeof page, .done = done};
     submitter = gettid();
     disk_submit(disk, io);
 }
@@ -91,8 +92,10 @@ static void write_again(struct disk_io *io, int64_t result)
     check(result == sizeof page && begun == ++completed);
     errands += writer == submitter;
     takeovers += gettid() != submitter;
-    if (completed == WRITES) io_loop_stop(loop);
-    else submit(io, write_again);
+    if (completed == WRITES)
+        io_loop_stop(loop);
+    else
+        submit(io, write_again);
 }
 
 static void begin_writes(struct timer *t) { submit(&first, write_again); }
@@ -157,8 +160,10 @@ static void stop(struct disk_io *io, int64_t result)
 
 static void await_hang(struct timer *t)
 {
-    if (begun) resume(NULL);
-    else arm(t, await_hang, 20 * NS_PER_MS);
+    if (begun)
+        resume(NULL);
+    else
+        arm(t, await_hang, 20 * NS_PER_MS);
 }
 
 static void write_beside_timer(struct timer *t)
