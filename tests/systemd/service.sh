@@ -196,14 +196,19 @@ cut_holder() {
     await_answers
     boot "$holder"
 }
+# No write-back mount may be left waiting for the cluster.
+shut_all_down() {
+    local start=$SECONDS
+    power_off 1 2 3
+    [ $((SECONDS - start)) -lt $((60 * ${QFS_DEADLINE_FACTOR:-1})) ] || die "the shutdown has taken $((SECONDS - start)) s"
+}
 # Redis takes longer to stop than the other machines do, and has keys that it has not saved.
 reboot_all() {
-    local keys start=$SECONDS
+    local keys
     on "$holder" "printf '[Service]\nExecStop=sleep 6\n' | install -Dm 644 /dev/stdin /run/systemd/system/redis-server.service.d/slow.conf
         systemctl daemon-reload"
     keys=$(on "$holder" "redis-cli incr unsaved")
-    power_off 1 2 3
-    [ $((SECONDS - start)) -lt $((60 * ${QFS_DEADLINE_FACTOR:-1})) ] || die "the shutdown has taken $((SECONDS - start)) s"
+    shut_all_down
     boot 1 2 3
     began=$(now_ms)
     await_answers
@@ -242,4 +247,4 @@ lost=$(comm -23 "$WORK/expected" "$WORK/stored" | wc -l)
 for kind in postgresql redis; do "$CLIENT" check "$WORK/$kind.log"; done
 on "$holder" "cd /; runuser -u postgres -- /usr/lib/postgresql/15/bin/pg_amcheck --install-missing --heapallindexed postgres"
 echo "PostgreSQL has acknowledged $(wc -l <"$WORK/expected") rows"
-power_off 1 2 3
+shut_all_down
