@@ -24,10 +24,15 @@ up >/dev/null
 
 # manual PATTERN prints the block of the manual that contains the pattern.
 manual() { awk -v RS='```[a-z]*\n' -v pattern="$1" 'NR % 2 == 0 && $0 ~ pattern' "$TOP/docs/guides/provisioner.md"; }
+# follow PATTERN [VOLUME] runs that block, and compares its output.
 follow() {
-    manual "$1" | sed "s|/usr/share/quorumfs|$TOP/packaging|; s|pvc-UID|${2:-}|g" | grep . >steps.sh
-    KUBECONFIG=$K3S_CONFIG PATH=$(dirname "$QFS"):$PATH bash -e steps.sh
+    # shellcheck disable=SC2016 # These are the fences of Markdown.
+    printf '## Block\n```console\n%s\n```\n' "$(manual "$1")" |
+        sed "s|/usr/share/quorumfs|$TOP/packaging|; s|pvc-UID|${2:-}|g; s/10Gi/8Mi/" >block.md
+    HOME=$WORK KUBECONFIG=$K3S_CONFIG QUORUMFS_CLUSTER=$D PATH=$(dirname "$QFS"):$PATH python3 "$TOP/tests/real/lib/guide.py" block.md
 }
+on() { bash -ec "$2"; }
+export -f on
 claim() { manual 'kind: PersistentVolumeClaim' | sed "s/name: data/name: $1/; s/10Gi/8Mi/; ${2:-}" | k create -f -; }
 # choose_node CLAIM does what the scheduler does for the claim's first pod.
 choose_node() { k annotate pvc "$1" "volume.kubernetes.io/selected-node=$(k get nodes -o 'jsonpath={.items[0].metadata.name}')"; }
@@ -45,6 +50,7 @@ until_ok 300 choose_node data
 until_ok 200 has_event data 'ProvisioningFailed.*not mounted'
 mount_site --pidfile "$WORK/site.pid"
 await phase Bound pvc/data
+follow 'get pvc'
 name=$(volume_of data)
 data=$M/kubernetes/$name
 
