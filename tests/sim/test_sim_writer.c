@@ -197,7 +197,7 @@ static void await_transfer(void)
     for (unsigned ms = 0; !sim_wait(cluster, is_moving, NULL, 1); ms++) {
         assert_true(ms < 4 * MOVE_MS);
         for (struct client *c = clients; c < clients + nclients; c++)
-            if (ms % BUSY_MS < 4 && !c->waits) send_call(c);
+            if (ms % BUSY_MS < 6 && !c->waits) send_call(c);
     }
 }
 

@@ -25,8 +25,8 @@ bool kv__writer_takes_lead(const struct kv__conn *c)
     if (!c->conn) return false;
     const uint64_t heir = node_note_writer(s->node, c->conn->forwarded ? "" : c->conn->peer);
     if (!heir || delays_clients(s)) return false;
-    if (s->store->local.pins.n) return false;                /* A backup reads a tree that the heir may lack. */
-    if (kv__member_flags(s->store->map, heir)) return false; /* The heir's data is being moved away. */
+    if (s->store->local.pins.n) return false; /* A backup reads a tree that the heir may lack. */
+    if (kv__member_flags(s->store->map, heir) & (MEMBER_OUT | MEMBER_DRAINING)) return false;
     node_follow_writer(s->node);
     return true;
 }
