@@ -154,11 +154,15 @@ def commit_table(costs: Costs, calls: int) -> str:
 
 
 def take_turns(rows: list[Row], writers: dict[str, Writer], rounds: int) -> Costs:
+    """The order rotates, because a system's background work slows the next one down."""
     costs: Costs = {}
+    order = collections.deque(writers)
     for row in rows:
-        samples = collections.defaultdict(list)
-        for turn, name in itertools.product(range(rounds), writers):
-            samples[name].append(writers[name].cost(row, turn))
+        samples: dict[str, list[Cost]] = {name: [] for name in writers}
+        for turn in range(rounds):
+            for name in order:
+                samples[name].append(writers[name].cost(row, turn))
+            order.rotate()
         costs[row.title] = {name: {key: statistics.median(cost[key] for cost in each) for key in each[0]}
                             for name, each in samples.items()}
         print(f"{row.title:20}", *(f"{1000 * cost['seconds']:7.0f}" for cost in costs[row.title].values()), "ms",
