@@ -23,6 +23,12 @@ void listers__found_file(struct listers *all, pid_t thread, uint64_t dir, uint64
     l->active_at = now;
 }
 
+void listers__removed_file(struct listers *all, pid_t thread)
+{
+    struct lister *l = &all->slots[slot_of(thread)];
+    if (l->thread == thread) l->lookups = 0;
+}
+
 bool listers__examines(const struct listers *all, pid_t thread, uint64_t now)
 {
     const struct lister *l = &all->slots[slot_of(thread)];

@@ -2,7 +2,7 @@
  * mount/.
  *
  * Only they get attributes with a listing. For plain ls and find -name, the leases and kernel inodes would be wasted.
- */
+ * rm -r gets none either, because the removal of a lent name costs more requests than its lookup (loans.h). */
 #ifndef QFS_MOUNT_OPS_LISTERS_H
 #define QFS_MOUNT_OPS_LISTERS_H
 
@@ -25,6 +25,7 @@ struct listers {
 
 void listers__listed(struct listers *all, pid_t thread, uint64_t dir, uint64_t now);
 void listers__found_file(struct listers *all, pid_t thread, uint64_t dir, uint64_t now);
+void listers__removed_file(struct listers *all, pid_t thread);
 bool listers__examines(const struct listers *all, pid_t thread, uint64_t now);
 
 #endif
