@@ -1,4 +1,5 @@
 util_sources = files(
+  'bare_point.c',
   'caller.c',
   'cgroup.c',
   'descendants.c',

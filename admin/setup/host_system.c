@@ -2,11 +2,9 @@
  * and fstab are kept. */
 #include <fcntl.h>
 #include <inttypes.h>
-#include <linux/fs.h>
 #include <mntent.h>
 #include <pwd.h>
 #include <stdlib.h>
-#include <sys/ioctl.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <time.h>
@@ -25,6 +23,7 @@
 #include "admin/setup/node_conf.h"
 #include "admin/setup/setup.h"
 #include "admin/setup/systemd.h"
+#include "util/bare_point.h"
 #include "util/path.h"
 
 #define USER      "quorumfs"
@@ -268,14 +267,11 @@ static int check_mount(const struct machine *m)
     return code;
 }
 
-/* While nothing is mounted, an immutable mount point keeps even root from writing to the local disk. */
 static int set_immutable(const char *point, bool on)
 {
-    int flags = 0, fd = open(point, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    bool done = fd >= 0 && ioctl(fd, FS_IOC_GETFLAGS, &flags) == 0;
-    flags = on ? flags | FS_IMMUTABLE_FL : flags & ~FS_IMMUTABLE_FL;
-    int err = done && ioctl(fd, FS_IOC_SETFLAGS, &flags) == 0 ? 0 : -errno;
-    if (fd >= 0) close(fd);
+    char *real = mount_point(point);
+    const int err = real ? bare_point_seal(real, on) : -errno;
+    free(real);
     return err;
 }
 

@@ -13,6 +13,7 @@
 #include "base/format.h"
 #include "cli/mount/mount_options.h"
 #include "daemon/service/jobs.h"
+#include "util/bare_point.h"
 #include "util/file.h"
 #include "util/listing.h"
 #include "util/mounts.h"
@@ -312,7 +313,7 @@ int fill_prepare(struct orders *o, struct fill *fill)
 /* A failure uncovers the local files, so that their owner can correct its cause. */
 int fill_volume(const struct fill *fill)
 {
-    job_uncover(fill->point);
+    bare_point_uncover(fill->point);
     const int fd = open(fill->point, O_PATH | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0 && errno != ENOENT) return fail(EXIT_FAILED, "cannot open %s: %s", fill->point, err_text(-errno));
     int code = job_cover(fill->point);
@@ -324,7 +325,7 @@ int fill_volume(const struct fill *fill)
         code = copy_through_mount(fill, &local);
     else if (!code && has_files(local.path))
         note_hidden_files(fill);
-    if (code) job_uncover(fill->point);
+    if (code) bare_point_uncover(fill->point);
     if (fd >= 0) close(fd);
     free(local.path);
     return code;

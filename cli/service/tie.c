@@ -12,6 +12,7 @@
 #include "cli/service/fill.h"
 #include "daemon/service/contend.h"
 #include "daemon/service/jobs.h"
+#include "util/bare_point.h"
 #include "util/file.h"
 #include "util/listing.h"
 #include "util/text.h"
@@ -268,7 +269,7 @@ static int stop_contender(const struct tie *t)
                     name);
     if (!unit_control("disable --quiet --no-reload --now", units_contender(name).text)) return EXIT_FAILED;
     char *former = setting_of(name, MOUNTPOINT);
-    job_uncover(former);
+    bare_point_uncover(former);
     free(former);
     return EXIT_OK;
 }
@@ -456,7 +457,7 @@ int tie_remove(const char *name)
     if (!code && !unit_control("disable --quiet --now", units_contender(name).text)) code = EXIT_FAILED;
     if (!code) code = withdraw(name, cluster, volume);
     if (!code) untie(name, &units);
-    if (!code && service_resolve_point(point, resolved)) job_uncover(resolved);
+    if (!code && service_resolve_point(point, resolved)) bare_point_uncover(resolved);
     if (!code && !units_control("daemon-reload", NULL)) code = EXIT_FAILED;
     if (!code)
         notice("the volume %s is kept; the units remain stopped here, because %s lacks whatever the service has "

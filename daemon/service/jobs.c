@@ -3,19 +3,15 @@
 
 #include <signal.h>
 #include <stdlib.h>
-#include <sys/mount.h>
-#include <sys/stat.h>
 #include <sys/statfs.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "admin/client/cluster.h"
 #include "base/format.h"
+#include "util/bare_point.h"
 #include "util/file.h"
-#include "util/mounts.h"
 #include "util/subprocess.h"
-
-#define COVER_SOURCE "quorumfs-elsewhere"
 
 enum { GLANCE_MS = 100, WATCH_MS = 1000, GRACE_MS = 3000, STOP_TRIES = 3, FILE_MODE = 0644, PARENT_MODE = 0755 };
 
@@ -53,47 +49,21 @@ __attribute__((format(printf, 2, 3))) static int give_cause(struct job_news *new
 
 /* ---- the mount point ---- */
 
-enum top { TOP_OTHER, TOP_COVER, TOP_QUORUMFS };
-
-static enum top top_at(const char *point)
-{
-    struct mounts mounts = mounts_read(0);
-    enum top top = TOP_OTHER;
-    for (size_t i = 0; i < mounts.n; i++) {
-        const struct mounts_row *row = &mounts.v[i];
-        if (strcmp(row->point, point) != 0) continue;
-        top = row->is_quorumfs ? TOP_QUORUMFS : strcmp(row->source, COVER_SOURCE) == 0 ? TOP_COVER : TOP_OTHER;
-    }
-    mounts_free(&mounts);
-    return top;
-}
-
-/* The cover has no inode to spare. Unlike a read-only one, it lets a package's script set its owner and mode. */
 int job_cover(const char *point)
 {
-    struct stat st;
-    if (top_at(point) != TOP_OTHER) return EXIT_OK;
+    if (bare_point_top(point) != TOP_OTHER) return EXIT_OK;
     int err = file_make_directories(point, PARENT_MODE, 0);
-    if (!err && lstat(point, &st) != 0) err = -errno;
     if (err) return fail(EXIT_USAGE, "cannot create the mount point %s: %s", point, err_text(err));
-    if (!S_ISDIR(st.st_mode)) return fail(EXIT_USAGE, "the mount point %s must be a directory, and no link", point);
-    char *options =
-        str_printf("nr_inodes=1,size=4k,mode=%o,uid=%u,gid=%u", st.st_mode & ALLPERMS, st.st_uid, st.st_gid);
-    err = mount(COVER_SOURCE, point, "tmpfs", MS_NOSUID | MS_NODEV | MS_NOEXEC, options) == 0 ? 0 : -errno;
-    free(options);
+    err = bare_point_cover(point);
+    if (err == -ENOTDIR) return fail(EXIT_USAGE, "the mount point %s must be a directory, and no link", point);
     return err ? fail(EXIT_USAGE, "cannot protect the mount point %s: %s", point, err_text(err)) : EXIT_OK;
-}
-
-void job_uncover(const char *point)
-{
-    if (top_at(point) == TOP_COVER) umount2(point, MNT_DETACH | UMOUNT_NOFOLLOW);
 }
 
 /* After a crash, the mount has no process for a moment, and calls wait for the next one. */
 static bool mount_has_ended(const struct service_setup *s)
 {
     struct statfs numbers;
-    if (top_at(s->point) != TOP_QUORUMFS) return true;
+    if (bare_point_top(s->point) != TOP_QUORUMFS) return true;
     return !pidfile_holder(runtime_file(s, "mount.pid").path) && statfs(s->point, &numbers) != 0 && errno == ENOTCONN;
 }
 
@@ -121,7 +91,7 @@ int job_mount(const struct service_setup *s, struct job_news *news)
 bool job_abort_mount(const char *point)
 {
     const char *const line[] = {"umount", "--force", "--lazy", "--no-canonicalize", point, NULL};
-    return top_at(point) == TOP_QUORUMFS && subprocess_run(line, NULL) == 0;
+    return bare_point_top(point) == TOP_QUORUMFS && subprocess_run(line, NULL) == 0;
 }
 
 int job_unmount(const struct service_setup *s, struct job_news *news)

@@ -56,9 +56,8 @@ struct runtime_file runtime_file(const struct service_setup *s, const char *name
 bool runtime_has(const struct service_setup *s, const char *name);
 /* Adds the units that may run. It does not block. */
 void job_load_units(const struct service_setup *s, struct unit_list *units);
-/* Mounts a filesystem there in which nothing can be created, and returns an exit code. The second removes that. */
+/* Mounts a filesystem there in which nothing can be created, and returns an exit code. */
 int job_cover(const char *point);
-void job_uncover(const char *point);
 /* Returns whether it has detached a quorumfs mount, whose process then ends by itself. */
 bool job_abort_mount(const char *point);
 /* Returns an id that differs between machines, and between the services of one machine. */

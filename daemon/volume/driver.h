@@ -33,9 +33,9 @@ struct driver {
 enum driver_verb {
     DRIVER_CREATE, /* It also closes the directory of the volumes to all but its owner. */
     DRIVER_REMOVE,
-    /* For an exclusive volume, these three replies and that of DRIVER_CREATE have the member Exclusive, and their
-     * Mountpoint must not be used. That member has the Id, and the Source and Writeback for its own mount. */
-    DRIVER_MOUNT,
+    /* For an exclusive volume, these three replies and that of DRIVER_CREATE have the member Exclusive, and no
+     * container may get their Mountpoint. That member has the Id, and the Source and Writeback for its own mount. */
+    DRIVER_MOUNT, /* If the request's IfFree is true, it refuses a volume whose holder responds. */
     DRIVER_PATH,
     DRIVER_GET,
     DRIVER_LIST,

@@ -3,7 +3,8 @@
 
 #include <fcntl.h>
 #include <inttypes.h>
-#include <signal.h>
+#include <poll.h>
+#include <pthread.h>
 #include <stdlib.h>
 #include <sys/auxv.h>
 #include <sys/file.h>
@@ -16,21 +17,28 @@
 #include "base/format.h"
 #include "daemon/volume/driver.h"
 #include "mount/mount.h"
+#include "util/bare_point.h"
 #include "util/file.h"
 #include "util/listing.h"
 #include "util/mounts.h"
+#include "util/pidfile.h"
 #include "util/subprocess.h"
 
 #define DIRECTORY     ".exclusive" /* No volume has this name. */
 #define IDLE_SWEEPS   5            /* outlast the start of the next container */
 #define UNSEEN_SWEEPS 20           /* outlast the start of a container with several volumes */
+#define FREE_SWEEPS   3            /* outlast the restart of a container on another host */
 #define ASK_MS        3000U
+#define EXIT_MS       3000U /* Podman waits 5 s for a reply. */
+#define GLANCE_MS     10U
 #define OPTIONS       "exclusive,cache=256M" /* By default, each mount could take an eighth of the memory. */
 
 /* The directory of one volume, which is locked while this exists. */
 struct own_mount {
     int fd;
-    char point[PATH_MAX], users[PATH_MAX], volume[PATH_MAX], idle[PATH_MAX], unseen[PATH_MAX];
+    const char *name;
+    char state[PATH_MAX], directory[PATH_MAX], point[PATH_MAX], users[PATH_MAX], volume[PATH_MAX], pid[PATH_MAX];
+    char idle[PATH_MAX], unseen[PATH_MAX], free[PATH_MAX];
 };
 
 /* A path that is too long becomes empty, so every call on it fails. */
@@ -40,18 +48,31 @@ static const char *path_of(const char *state, const char *name, const char *entr
     return out;
 }
 
-/* The kernel lists a mount under its real path. */
+/* No volume has a plus sign in its name. */
+static const char *local_path_of(const char *state, const char *name, char out[PATH_MAX])
+{
+    if (snprintf(out, PATH_MAX, "%s/%s+local", state, name) >= PATH_MAX) out[0] = '\0';
+    return out;
+}
+
+/* The kernel lists a mount under its real path. Whoever had the lock before may have removed the directory. */
 static int lock_directory(const char *state, const char *name, int operation, struct own_mount *out)
 {
-    char path[PATH_MAX], real[PATH_MAX];
-    out->fd = realpath(state, real) ? open(path_of(real, name, "", path), O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
+    struct stat locked = {0}, named = {0};
+    if (!realpath(state, out->state)) return -errno;
+    out->name = name;
+    out->fd = open(path_of(out->state, name, "", out->directory), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (out->fd < 0) return -errno;
-    path_of(real, name, "mount", out->point);
-    path_of(real, name, "users", out->users);
-    path_of(real, name, "volume", out->volume);
-    path_of(real, name, "idle", out->idle);
-    path_of(real, name, "unseen", out->unseen);
-    int err = flock(out->fd, operation) ? -errno : 0;
+    path_of(out->state, name, "mount", out->point);
+    path_of(out->state, name, "users", out->users);
+    path_of(out->state, name, "volume", out->volume);
+    path_of(out->state, name, "pid", out->pid);
+    path_of(out->state, name, "idle", out->idle);
+    path_of(out->state, name, "unseen", out->unseen);
+    path_of(out->state, name, "free", out->free);
+    int err = flock(out->fd, operation) || fstat(out->fd, &locked) || stat(out->directory, &named) ? -errno : 0;
+    if (!err && locked.st_ino != named.st_ino) err = -ENOENT;
+    if (err) flock(out->fd, LOCK_UN);
     if (err) close(out->fd);
     return err;
 }
@@ -68,18 +89,111 @@ static char *user_file(const struct own_mount *m, const char *user)
     return str_printf("%s/%016" PRIx64, m->users, hash64(0, user, strlen(user)));
 }
 
-bool own_mounts_know(const char *state, const char *name)
+static bool has_podman(const struct own_mount *m)
+{
+    char *file = user_file(m, OWN_MOUNTS_PODMAN);
+    const bool found = access(file, F_OK) == 0;
+    free(file);
+    return found;
+}
+
+static void forget_user(const struct own_mount *m, const char *user)
+{
+    char *file = user_file(m, user);
+    unlink(file);
+    free(file);
+}
+
+/* ---- the local disk ---- */
+
+void own_mounts_seal(const char *directory)
+{
+    const int err = bare_point_seal(directory, true);
+    if (err && err != -ENOENT)
+        notice("warning: cannot make %s immutable (%s), so root can write to it while no volume is there", directory,
+               err_text(err));
+}
+
+static pthread_mutex_t parent_mutex = PTHREAD_MUTEX_INITIALIZER;
+
+/* The entries of DIRECTORY can change only between these two calls. */
+static void open_parent(const char *state)
 {
     char path[PATH_MAX];
-    return access(path_of(state, name, "", path), F_OK) == 0;
+    pthread_mutex_lock(&parent_mutex);
+    bare_point_seal(path_of(state, "", "", path), false);
+}
+
+static void close_parent(const char *state)
+{
+    char path[PATH_MAX];
+    bare_point_seal(path_of(state, "", "", path), true);
+    pthread_mutex_unlock(&parent_mutex);
+}
+
+/* With an empty name, it creates only DIRECTORY. */
+static int make_directory(const char *state, const char *name)
+{
+    char path[PATH_MAX];
+    if (access(path_of(state, name, "", path), F_OK) == 0) return 0;
+    int err = file_make_directories(state, 0755, 0700);
+    if (err) return err;
+    open_parent(state);
+    err = file_make_directories(path, 0700, 0700);
+    close_parent(state);
+    return err;
 }
 
 json_t *own_mounts_path(const char *state, const char *name)
 {
     char path[PATH_MAX], *absolute = file_absolute(state);
+    make_directory(state, "");
     json_t *text = json_string(path_of(absolute, name, "mount", path));
     free(absolute);
     return text;
+}
+
+json_t *own_mounts_local_files(const char *state, const char *name)
+{
+    char path[PATH_MAX], real[PATH_MAX];
+    if (!realpath(local_path_of(state, name, path), real)) return NULL;
+    LISTING(files, real);
+    return listing_next(&files) ? json_string(real) : NULL;
+}
+
+/* Returns NULL, or an error reply. */
+static json_t *check_local_files(const char *state, const char *name)
+{
+    json_t *path = own_mounts_local_files(state, name);
+    if (!path) return NULL;
+    json_t *reply =
+        driver_error("volume %s: files that were meant for it are on the local disk, in %s; copy those that "
+                     "you need to the volume's Mountpoint, and then move or delete that directory",
+                     name, json_string_value(path));
+    json_decref(path);
+    return reply;
+}
+
+static void log_error(json_t *reply)
+{
+    if (reply) notice("warning: %s", json_string_value(json_object_get(reply, "Err")));
+    json_decref(reply);
+}
+
+/* Whatever is not the plugin's own is set aside. If that place is taken, a later sweep tries again. */
+static void remove_directory(const struct own_mount *m)
+{
+    char local[PATH_MAX];
+    const char *const own[] = {m->users, m->volume, m->pid, m->idle, m->unseen, m->free};
+    for (size_t i = 0; i < sizeof own / sizeof *own; i++) file_remove_tree(own[i]);
+    open_parent(m->state);
+    bare_point_seal(m->point, false);
+    rmdir(m->point);
+    const bool has_moved =
+        rmdir(m->directory) != 0 && rename(m->directory, local_path_of(m->state, m->name, local)) == 0;
+    bare_point_seal(m->point, true);
+    close_parent(m->state);
+    if (has_moved) log_error(check_local_files(m->state, m->name));
 }
 
 /* ---- containers ---- */
@@ -117,16 +231,36 @@ static bool has_container(dev_t device, const char *point)
 /* ---- unmounting ---- */
 
 /* A copy of the mount in another namespace would keep the volume, so the connection is aborted. The process still
- * commits its changes before it gives the volume up. */
+ * commits its changes before it gives the volume up, and the caller may be about to write through the host's mount. */
 static void remove_mount(const struct own_mount *m)
 {
     const dev_t device = mount_device(m->point);
     if (device) mount_abort(m->point, device);
-    rmdir(m->point);
-    unlink(m->idle);
-    unlink(m->unseen);
-    file_remove_tree(m->users);
+    for (unsigned waited_ms = 0; waited_ms < EXIT_MS && pidfile_holder(m->pid); waited_ms += GLANCE_MS)
+        pause_ms(GLANCE_MS);
+    bare_point_uncover(m->point);
+    if (!mount_is_at(m->point)) remove_directory(m);
 }
+
+/* The cover alone would show an empty volume, so a mount without a process goes on top. Every call on it fails. */
+static void leave_dead_mount(const char *point)
+{
+    const int fd = open("/dev/fuse", O_RDWR | O_CLOEXEC);
+    char *options = str_printf("fd=%d,rootmode=%o,user_id=0,group_id=0,allow_other", fd, S_IFDIR);
+    if (fd < 0 || mount("ended", point, MOUNT_TYPE, MS_NOSUID | MS_NODEV, options) != 0)
+        notice("warning: %s looks empty until its volume is mounted again: %s", point, err_text(-errno));
+    if (fd >= 0) close(fd);
+    free(options);
+}
+
+static bool is_dead(const struct own_mount *m)
+{
+    const int answer = mount_device(m->point) ? mount_ask(m->point, ASK_MS) : -ENOTCONN;
+    return answer == -ENOTCONN || answer == -ECONNABORTED;
+}
+
+/* The pid file saves asking the cluster in each sweep. */
+static bool needs_renewal(const struct own_mount *m) { return has_podman(m) && !pidfile_holder(m->pid) && is_dead(m); }
 
 /* Returns the new count in that file. */
 static off_t count_sweep(const char *path)
@@ -143,7 +277,7 @@ static dev_t listed_device(pid_t process, const char *point)
     struct mounts table = mounts_read(process);
     dev_t device = 0;
     for (size_t i = 0; i < table.n; i++)
-        if (strcmp(table.v[i].point, point) == 0) device = table.v[i].device;
+        if (strcmp(table.v[i].point, point) == 0) device = table.v[i].is_quorumfs ? table.v[i].device : 0;
     mounts_free(&table);
     return device;
 }
@@ -160,7 +294,9 @@ static void review(const struct own_mount *m, bool is_sweep)
 {
     const dev_t device = listed_device(0, m->point);
     const bool has_users = rmdir(m->users) != 0 && errno != ENOENT;
-    if (device && has_container(device, m->point)) {
+    if (has_podman(m) && mount_is_at(m->point)) {
+        if (!device) leave_dead_mount(m->point);
+    } else if (device && has_container(device, m->point)) {
         const int fd = open(m->idle, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
         if (fd >= 0) close(fd);
     } else if (!device || !has_users) {
@@ -174,16 +310,12 @@ static void review(const struct own_mount *m, bool is_sweep)
 void own_mounts_detach(const char *state, const char *name, const char *user)
 {
     struct own_mount m;
-    char path[PATH_MAX];
     if (lock_directory(state, name, LOCK_EX, &m)) return;
-    char *file = user ? user_file(&m, user) : NULL;
-    file_remove_tree(file ? file : m.users);
-    free(file);
+    if (user)
+        forget_user(&m, user);
+    else
+        file_remove_tree(m.users);
     review(&m, false);
-    if (!user && !mount_device(m.point)) {
-        unlink(m.volume);
-        rmdir(path_of(state, name, "", path));
-    }
     unlock_directory(&m);
 }
 
@@ -195,7 +327,47 @@ void own_mounts_sweep(const char *state)
     while (listing_next(&volumes)) {
         struct own_mount m;
         if (!driver_name_is_valid(volumes.name) || lock_directory(state, volumes.name, LOCK_EX | LOCK_NB, &m)) continue;
-        if (access(m.users, F_OK) == 0 || mount_device(m.point)) review(&m, true);
+        review(&m, true);
+        unlock_directory(&m);
+    }
+}
+
+/* It takes no lock, so that it neither waits for a call nor overlooks a volume. */
+json_t *own_mounts_ended(const char *state)
+{
+    char path[PATH_MAX];
+    json_t *ended = json_array();
+    LISTING(volumes, path_of(state, "", "", path));
+    while (listing_next(&volumes)) {
+        struct own_mount m;
+        if (!driver_name_is_valid(volumes.name) || lock_directory(state, volumes.name, LOCK_UN, &m)) continue;
+        if (needs_renewal(&m)) json_array_append_new(ended, json_string(m.name));
+        unlock_directory(&m);
+    }
+    return ended;
+}
+
+void own_mounts_start(const char *state)
+{
+    char path[PATH_MAX];
+    LISTING(entries, state);
+    if (entries.fd < 0) return;
+    while (listing_next(&entries)) {
+        snprintf(path, sizeof path, "%.*s", (int)strcspn(entries.name, "+"), entries.name);
+        if (strchr(entries.name, '+')) log_error(check_local_files(state, path));
+    }
+    make_directory(state, "");
+    own_mounts_seal(path_of(state, "", "", path));
+    LISTING(volumes, path);
+    while (listing_next(&volumes)) {
+        struct own_mount m;
+        if (!driver_name_is_valid(volumes.name) || lock_directory(state, volumes.name, LOCK_EX, &m)) continue;
+        if (mount_is_at(m.point)) own_mounts_seal(m.point);
+        if (mount_is_at(m.point) && bare_point_has_files(m.point))
+            notice("warning: volume %s: its mount hides files on the local disk; they move to %s once its containers "
+                   "have stopped",
+                   m.name, local_path_of(m.state, m.name, path));
+        review(&m, false);
         unlock_directory(&m);
     }
 }
@@ -208,51 +380,68 @@ static int run_mount(const struct own_mount *m, const json_t *how, int messages)
     const char *program = (const char *)getauxval(AT_EXECFN);
     const char *options = json_is_true(json_object_get(how, "Writeback")) ? OPTIONS ",writeback" : OPTIONS;
     const char *source = json_string_value(json_object_get(how, "Source"));
-    const char *const argv[] = {program, "mount", "-o", options, "--", source, m->point, NULL};
+    const char *const argv[] = {program, "mount", "-o", options, "--pidfile", m->pid, "--", source, m->point, NULL};
     const int status = subprocess_run(argv, &(struct subprocess_options){.errors = messages});
     if (status < 0) dprintf(messages, "cannot run %s: %s", program, err_text(status));
     return status;
 }
 
-/* Returns NULL, or an error reply. The containers of a dead mount keep it, and can only fail. */
-static json_t *make_mount(const struct own_mount *m, const char *name, const json_t *how, const char *id)
+static int prepare_point(const struct own_mount *m)
+{
+    if (mount_is_at(m->point)) return bare_point_has_files(m->point) ? -ENOTEMPTY : 0;
+    file_remove_tree(m->users);
+    const int err = file_make_directories(m->point, 0700, 0700);
+    if (err) return err == -ENOTDIR ? -ENOTEMPTY : err;
+    own_mounts_seal(m->point);
+    if (bare_point_has_files(m->point)) return -ENOTEMPTY;
+    return geteuid() == 0 ? bare_point_cover(m->point) : 0;
+}
+
+/* Returns NULL, or an error reply. A dead mount stays until the new one is ready. Its containers keep it, and can only
+ * fail. */
+static json_t *make_mount(const struct own_mount *m, const json_t *how)
 {
     char said[1024] = "";
-    remove_mount(m);
-    int err = file_make_directories(m->point, 0700, 0700);
-    if (!err) err = file_replace(m->volume, slice_str(id), 0600);
+    int err = prepare_point(m);
+    if (err == -ENOTEMPTY) remove_mount(m);
+    json_t *refusal = check_local_files(m->state, m->name);
+    if (refusal) return refusal;
+    if (!err) err = file_replace(m->volume, slice_str(json_string_value(json_object_get(how, "Id"))), 0600);
     const int messages = err ? -1 : memfd_create("mount-messages", MFD_CLOEXEC);
     if (messages < 0) return driver_error("cannot prepare %s: %s; see --state", m->point, err_text(err ? err : -errno));
     const bool mounted = run_mount(m, how, messages) == 0;
     file_read_at(messages, said, sizeof said - 1, 0);
     close(messages);
+    unlink(m->free);
     if (mounted) return NULL;
-    rmdir(m->point);
     said[strcspn(said, "\n")] = '\0';
     char *advice = strstr(said, "; unmount that one");
     if (advice) *advice = '\0';
-    return driver_error("volume %s: %s%s", name, said,
+    return driver_error("volume %s: %s%s", m->name, said,
                         advice ? "; stop the containers that use it there. Hosts can share only a volume with the "
                                  "option exclusive=false"
                                : "");
 }
 
-static json_t *check_volume(const struct own_mount *m, const char *name, const char *id)
+static json_t *check_volume(const struct own_mount *m, const json_t *how)
 {
     char *mounted = file_first_line(m->volume);
-    const bool same = mounted && strcmp(mounted, id) == 0;
+    const bool same = mounted && strcmp(mounted, json_string_value(json_object_get(how, "Id"))) == 0;
     free(mounted);
-    return same ? NULL : driver_error("containers on this host still use a removed volume %s; stop them first", name);
+    if (same) return NULL;
+    return driver_error("containers on this host still use a removed volume %s; stop them first", m->name);
 }
 
-/* In a namespace to which the mount has not propagated, its path leads to the local disk. */
-static json_t *check_propagation(const struct own_mount *m, const char *name, pid_t caller)
+/* An engine that has given up sends no Unmount. In a namespace to which the mount has not propagated, its path leads to
+ * an empty directory. */
+static json_t *check_caller(const struct own_mount *m, struct own_mounts_caller caller)
 {
-    if (listed_device(caller, m->point) == listed_device(0, m->point)) return NULL;
-    review(m, false);
+    if (poll(&(struct pollfd){.fd = caller.connection}, 1, 0) > 0)
+        return driver_error("volume %s: the engine has stopped waiting", m->name);
+    if (listed_device(caller.pid, m->point) == listed_device(0, m->point)) return NULL;
     return driver_error("volume %s: the engine does not see new mounts of this host; run `mount --make-rshared /` "
                         "before it starts, and give it no private mount namespace",
-                        name);
+                        m->name);
 }
 
 static json_t *add_user(const struct own_mount *m, const char *user)
@@ -267,20 +456,36 @@ static json_t *add_user(const struct own_mount *m, const char *user)
     return json_pack("{ss}", "Mountpoint", m->point);
 }
 
-json_t *own_mounts_attach(const char *state, const char *name, const char *user, pid_t caller, const json_t *how)
+/* A Mount call of Podman says that it has no other user, even if its last Unmount was lost. */
+json_t *own_mounts_attach(const char *state, const char *name, const char *user, struct own_mounts_caller caller,
+                          const json_t *how)
 {
     struct own_mount m;
-    char path[PATH_MAX];
-    int err = file_make_directories(state, 0755, 0700);
-    if (!err) err = file_make_directories(path_of(state, name, "", path), 0700, 0700);
-    if (!err) err = lock_directory(state, name, LOCK_EX, &m);
+    int err;
+    do err = make_directory(state, name);
+    while (!err && (err = lock_directory(state, name, LOCK_EX, &m)) == -ENOENT);
     if (err) return driver_error("cannot use the directory %s: %s; see --state", state, err_text(err));
-    const char *id = json_string_value(json_object_get(how, "Id"));
-    const int answer = mount_device(m.point) ? mount_ask(m.point, ASK_MS) : -ENOTCONN;
-    const bool is_dead = answer == -ENOTCONN || answer == -ECONNABORTED;
-    json_t *reply = is_dead ? make_mount(&m, name, how, id) : check_volume(&m, name, id);
-    if (!reply) reply = check_propagation(&m, name, caller);
+    json_t *reply = is_dead(&m) ? make_mount(&m, how) : check_volume(&m, how);
+    if (!reply) reply = check_caller(&m, caller);
     if (!reply) reply = add_user(&m, user);
+    const bool has_failed = json_object_get(reply, "Err");
+    if (has_failed && strcmp(user, OWN_MOUNTS_PODMAN) == 0) forget_user(&m, user);
     unlock_directory(&m);
+    if (has_failed && lock_directory(state, name, LOCK_EX | LOCK_NB, &m) == 0) {
+        review(&m, false);
+        unlock_directory(&m);
+    }
     return reply;
+}
+
+void own_mounts_renew(const char *state, const char *name, const json_t *how, bool is_urgent)
+{
+    struct own_mount m;
+    if (lock_directory(state, name, is_urgent ? LOCK_EX : LOCK_EX | LOCK_NB, &m)) return;
+    if (!how) unlink(m.free);
+    if (how && needs_renewal(&m) && (is_urgent || count_sweep(m.free) >= FREE_SWEEPS)) {
+        notice("mounting %s again, because its mount has ended and Podman still uses it", m.point);
+        log_error(make_mount(&m, how));
+    }
+    unlock_directory(&m);
 }

@@ -13,7 +13,6 @@
 #include "admin/monitor/libmicrohttpd.h"
 #include "base/format.h"
 #include "daemon/volume/attempt.h"
-#include "daemon/volume/own_mounts.h"
 #include "util/file.h"
 
 #define INHERITED_FD 3 /* see sd_listen_fds(3) */
@@ -38,11 +37,12 @@ static enum MHD_Result respond(struct MHD_Connection *c, unsigned status, json_t
     return result;
 }
 
-static pid_t caller_of(struct MHD_Connection *c)
+static struct own_mounts_caller caller_of(struct MHD_Connection *c)
 {
     const int fd = microhttpd.get_connection_info(c, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
     struct ucred peer;
-    return getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &(socklen_t){sizeof peer}) ? 0 : peer.pid;
+    const pid_t pid = getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &(socklen_t){sizeof peer}) ? 0 : peer.pid;
+    return (struct own_mounts_caller){.pid = pid, .connection = fd};
 }
 
 static enum MHD_Result answer(struct protocol *protocol, struct MHD_Connection *c, const char *call,
@@ -146,7 +146,7 @@ int plugin_serve(struct plugin_config *a)
     bool inherited = inherits_socket(a->socket);
     int fd = inherited ? INHERITED_FD : listen_at(a->socket);
     if (fd < 0) return fail(EXIT_FAILED, "cannot listen at %s: %s", a->socket, err_text(fd));
-    protocol_remove_links(&a->protocol);
+    protocol_start(&a->protocol);
     struct MHD_Daemon *daemon =
         microhttpd.start_daemon(MHD_USE_POLL_INTERNAL_THREAD | MHD_USE_THREAD_PER_CONNECTION, 0, NULL, NULL, on_request,
                                 &a->protocol, MHD_OPTION_LISTEN_SOCKET, fd, MHD_OPTION_NOTIFY_COMPLETED, on_completed,
@@ -154,8 +154,8 @@ int plugin_serve(struct plugin_config *a)
     pthread_t protector;
     if (daemon && pthread_create(&protector, NULL, protect_directory, &a->protocol.driver) == 0)
         pthread_detach(protector);
-    while (daemon && sigtimedwait(&signals, NULL, &period) < 0) own_mounts_sweep(a->protocol.state);
-    protocol_remove_links(&a->protocol);
+    while (daemon && sigtimedwait(&signals, NULL, &period) < 0) protocol_sweep(&a->protocol);
+    protocol_stop(&a->protocol);
     if (!inherited) unlink(a->socket);
     if (!daemon) return fail(EXIT_FAILED, "libmicrohttpd failed to start");
     _exit(EXIT_OK);

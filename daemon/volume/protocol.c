@@ -9,13 +9,15 @@
 
 #include "base/format.h"
 #include "admin/client/cluster.h"
+#include "admin/client/host/mount_table.h"
 #include "daemon/volume/attempt.h"
-#include "daemon/volume/own_mounts.h"
+#include "util/bare_point.h"
 #include "util/file.h"
 
 #define BRIEF_MS         3000u   /* outlasts an election, and Podman waits 5 s for a reply */
 #define MOUNT_WAIT_MS    100000u /* Docker waits two minutes for the reply to Mount. */
 #define RETRY_MS         250
+#define COMMAND_MAX      ((size_t)64 * KIB)
 #define ANONYMOUS_LENGTH 64u
 #define LINKS            ".pending" /* No volume has this name. */
 
@@ -27,12 +29,6 @@ static bool has_seen(const struct protocol *p, const char *name)
     bool seen = access(path, F_OK) == 0;
     free(path);
     return seen;
-}
-
-/* Release 0.12.0 has noted an exclusive volume only among its own mounts. */
-static bool is_known(const struct protocol *p, const char *name)
-{
-    return has_seen(p, name) || own_mounts_know(p->state, name);
 }
 
 static void remember(const struct protocol *p, const char *name, bool exists)
@@ -47,11 +43,24 @@ static void remember(const struct protocol *p, const char *name, bool exists)
     free(path);
 }
 
+/* `init` and `join` seal their mount point, but the cluster may have been mounted by hand. */
+static void seal_host_mount(struct protocol *p)
+{
+    struct mount_entry mount;
+    char rest[PATH_MAX];
+    if (p->has_sealed || !mount_table_locate(p->driver.directory, &mount, rest)) return;
+    p->has_sealed = true;
+    own_mounts_seal(mount.point);
+    if (bare_point_has_files(mount.point))
+        notice("warning: the mount at %s hides files on the local disk; unmount it to see them", mount.point);
+}
+
 static struct attempt ask(struct protocol *p, enum driver_verb verb, const json_t *request, const char *name,
                           uint64_t timeout_ms)
 {
     struct attempt result = attempt_call(&p->driver, verb, request, timeout_ms);
     if (result.outcome != DRIVER_DONE && result.outcome != DRIVER_ABSENT) return result;
+    seal_host_mount(p);
     p->reached_by_plugin = true;
     p->reached_by_engine = true;
     const bool exists = result.outcome == DRIVER_DONE && verb != DRIVER_REMOVE;
@@ -66,9 +75,12 @@ static const char *user_of(const json_t *request)
     return id ? id : "";
 }
 
+/* Only a reply to Get has one. */
+static json_t *status_of(const json_t *reply) { return json_object_get(json_object_get(reply, "Volume"), "Status"); }
+
 /* Turns the driver's reply about an exclusive volume into that for the engine. */
-static json_t *use_own_mount(const struct protocol *p, pid_t caller, enum driver_verb verb, const json_t *request,
-                             const char *name, json_t *reply)
+static json_t *use_own_mount(const struct protocol *p, struct own_mounts_caller caller, enum driver_verb verb,
+                             const json_t *request, const char *name, json_t *reply)
 {
     const json_t *how = json_object_get(reply, "Exclusive");
     if (!how) return reply;
@@ -77,9 +89,7 @@ static json_t *use_own_mount(const struct protocol *p, pid_t caller, enum driver
         json_decref(reply);
         return attached;
     }
-    json_t *volume = verb == DRIVER_GET ? json_object_get(reply, "Volume") : reply;
-    if (verb != DRIVER_CREATE) json_object_set_new(volume, "Mountpoint", own_mounts_path(p->state, name));
-    if (verb == DRIVER_GET) json_object_set_new(json_object_get(volume, "Status"), "exclusive", json_true());
+    json_object_set_new(status_of(reply), "exclusive", json_true());
     json_object_del(reply, "Exclusive");
     return reply;
 }
@@ -96,14 +106,18 @@ static bool is_anonymous(const char *name)
     return strlen(name) == ANONYMOUS_LENGTH && strspn(name, "0123456789abcdef") == ANONYMOUS_LENGTH;
 }
 
+/* A script would take a missing Mountpoint for the root directory, so an unverified volume has one too. */
 static json_t *get(struct protocol *p, const json_t *request, const char *name)
 {
     struct attempt result = ask(p, DRIVER_GET, request, name, brief_ms(p));
+    json_t *local = own_mounts_local_files(p->state, name);
+    if (local) json_object_set_new(status_of(result.reply), "local_files", local);
     if (result.outcome == DRIVER_DONE || result.outcome == DRIVER_ABSENT) return result.reply;
-    if (is_anonymous(name) && !is_known(p, name)) return result.reply;
+    if (is_anonymous(name) && !has_seen(p, name)) return result.reply;
     json_t *problem = json_object_get(result.reply, "Err");
     notice("warning: assuming that the volume %s exists: %s", name, json_string_value(problem));
-    json_t *reply = json_pack("{s{ss s{sO}}}", "Volume", "Name", name, "Status", "unverified", problem);
+    json_t *reply = json_pack("{s{ss so* s{sO}}}", "Volume", "Name", name, "Mountpoint",
+                              own_mounts_path(p->state, name), "Status", "unverified", problem);
     json_decref(result.reply);
     return reply;
 }
@@ -112,6 +126,7 @@ static json_t *get(struct protocol *p, const json_t *request, const char *name)
 static int finish_mount(void *protocol, pid_t caller, const char *link, char *target, size_t size)
 {
     struct protocol *p = protocol;
+    const struct own_mounts_caller follower = {.pid = caller, .connection = -1};
     char name[DRIVER_NAME_MAX + 1];
     const size_t length = strcspn(link, ":");
     snprintf(name, sizeof name, "%.*s", (int)length, link);
@@ -123,7 +138,7 @@ static int finish_mount(void *protocol, pid_t caller, const char *link, char *ta
         json_decref(result.reply);
         poll(NULL, 0, RETRY_MS);
     }
-    json_t *reply = use_own_mount(p, caller, DRIVER_MOUNT, request, name, result.reply);
+    json_t *reply = use_own_mount(p, follower, DRIVER_MOUNT, request, name, result.reply);
     const char *path = json_string_value(json_object_get(reply, "Mountpoint"));
     const int err = !path ? -EIO : (size_t)snprintf(target, size, "%s", path) < size ? 0 : -ENAMETOOLONG;
     if (!path) notice("a container cannot start: %s", json_string_value(json_object_get(reply, "Err")));
@@ -139,36 +154,37 @@ static char *links_path(const struct protocol *p)
     return path;
 }
 
-void protocol_remove_links(struct protocol *p)
-{
-    char *path = links_path(p);
-    slow_links_unmount(path);
-    free(path);
-}
-
-static json_t *postpone_mount(struct protocol *p, const json_t *request, const char *name)
+static int serve_links(struct protocol *p, const char *path)
 {
     static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
-    char *path = links_path(p);
-    int err = strchr(user_of(request), '/') ? -EINVAL : 0;
+    int err = 0;
     pthread_mutex_lock(&mutex);
-    if (!err && !p->links.resolve) {
+    if (!p->links.resolve) {
         p->links = (struct slow_links){finish_mount, p};
         err = file_make_directories(path, 0700, 0700);
+        if (!err) own_mounts_seal(path);
         if (!err) err = slow_links_mount(&p->links, path);
         if (err) p->links.resolve = NULL;
     }
     pthread_mutex_unlock(&mutex);
+    return err;
+}
+
+/* Without the final dot, an archiver would store the link instead of the volume. */
+static json_t *postpone_mount(struct protocol *p, const json_t *request, const char *name)
+{
+    char *path = links_path(p);
+    const int err = strchr(user_of(request), '/') ? -EINVAL : serve_links(p, path);
     if (!err) notice("warning: a container with the volume %s waits for the cluster", name);
     json_t *reply = err ? driver_error("the cluster does not answer, and %s cannot be used: %s", path, err_text(err))
-                        : json_pack("{so}", "Mountpoint", json_sprintf("%s/%s:%s", path, name, user_of(request)));
+                        : json_pack("{so}", "Mountpoint", json_sprintf("%s/%s:%s/.", path, name, user_of(request)));
     free(path);
     return reply;
 }
 
 static json_t *mount_volume(struct protocol *p, const json_t *request, const char *name)
 {
-    bool restarts = !p->reached_by_engine && is_known(p, name), boots = !p->reached_by_plugin;
+    bool restarts = !p->reached_by_engine && has_seen(p, name), boots = !p->reached_by_plugin;
     if (!restarts) return ask(p, DRIVER_MOUNT, request, name, p->driver.timeout_ms).reply;
     uint64_t deadline = attempt_now_ms() + MOUNT_WAIT_MS;
     struct attempt result = ask(p, DRIVER_MOUNT, request, name, brief_ms(p));
@@ -191,6 +207,35 @@ static json_t *unmount_volume(const struct protocol *p, const json_t *request)
     return json_object();
 }
 
+/* The process that applies a restart policy names its runtime. Unlike crun, runc fails on a dead mount, and Podman then
+ * leaves the container stopped. */
+static bool restarts_with_runc(pid_t caller)
+{
+    struct buf line = {0};
+    char *path = str_printf("/proc/%d/cmdline", (int)caller);
+    const bool found =
+        file_read(path, COMMAND_MAX, &line) == 0 && line.n && memmem(line.p, line.n, "runc", sizeof "runc");
+    buf_free(&line);
+    free(path);
+    return found;
+}
+
+/* An urgent call waits for the takeover of a mount that has crashed. That outlasts the default timeout of Podman, so
+ * it is only for a caller that has no second chance. */
+static void renew_mounts(struct protocol *p, bool is_urgent)
+{
+    json_t *ended = own_mounts_ended(p->state);
+    for (size_t i = 0; i < json_array_size(ended); i++) {
+        const char *name = json_string_value(json_array_get(ended, i));
+        json_t *request = json_pack("{ss sb}", "Name", name, "IfFree", !is_urgent);
+        json_t *reply = ask(p, DRIVER_MOUNT, request, name, brief_ms(p)).reply;
+        own_mounts_renew(p->state, name, json_object_get(reply, "Exclusive"), is_urgent);
+        json_decref(reply);
+        json_decref(request);
+    }
+    json_decref(ended);
+}
+
 static json_t *ask_driver(struct protocol *p, enum driver_verb verb, const json_t *request, const char *name)
 {
     if (verb == DRIVER_GET) return get(p, request, name);
@@ -199,7 +244,7 @@ static json_t *ask_driver(struct protocol *p, enum driver_verb verb, const json_
     return ask(p, verb, request, name, verb == DRIVER_PATH ? brief_ms(p) : p->driver.timeout_ms).reply;
 }
 
-json_t *protocol_call(struct protocol *p, pid_t caller, const char *call, const json_t *request)
+json_t *protocol_call(struct protocol *p, struct own_mounts_caller caller, const char *call, const json_t *request)
 {
     static const char *const named_calls[] = {[DRIVER_CREATE] = "/VolumeDriver.Create",
                                               [DRIVER_REMOVE] = "/VolumeDriver.Remove",
@@ -208,6 +253,7 @@ json_t *protocol_call(struct protocol *p, pid_t caller, const char *call, const 
                                               [DRIVER_GET] = "/VolumeDriver.Get"};
     if (strcmp(call, "/Plugin.Activate") == 0) {
         p->reached_by_engine = false;
+        if (restarts_with_runc(caller.pid)) renew_mounts(p, true);
         return json_pack("{s[s]}", "Implements", "VolumeDriver");
     }
     if (strcmp(call, "/VolumeDriver.Capabilities") == 0) return json_pack("{s{ss}}", "Capabilities", "Scope", "global");
@@ -223,4 +269,30 @@ json_t *protocol_call(struct protocol *p, pid_t caller, const char *call, const 
         return use_own_mount(p, caller, verb, request, name, ask_driver(p, verb, request, name));
     }
     return NULL;
+}
+
+/* ---- between the calls ---- */
+
+/* A plugin that has crashed leaves its links mounted, and Podman may still use one of them. */
+void protocol_start(struct protocol *p)
+{
+    char *path = links_path(p);
+    slow_links_unmount(path);
+    seal_host_mount(p);
+    own_mounts_start(p->state);
+    if (access(path, F_OK) == 0) serve_links(p, path);
+    free(path);
+}
+
+void protocol_sweep(struct protocol *p)
+{
+    own_mounts_sweep(p->state);
+    renew_mounts(p, false);
+}
+
+void protocol_stop(struct protocol *p)
+{
+    char *path = links_path(p);
+    slow_links_unmount(path);
+    free(path);
 }

@@ -1,5 +1,25 @@
 /* protocol.h - answers a container engine, also while the cluster cannot be asked. Calls may run concurrently.
  *
+ * The engines send these calls:
+ *
+ *             Docker                                      Podman
+ *   Activate  once, when dockerd first needs the plugin   from every process that loads one of the plugin's
+ *                                                         volumes, and so also before a restart
+ *   Get       for each look-up of a name. It shows this   before Create, and for `volume inspect`. It ignores
+ *             Mountpoint in `volume inspect`.             this Mountpoint, and shows that of Mount or none.
+ *   Create    if Get has failed                           if Get has failed
+ *   Path      if it needs a Mountpoint and knows none     never
+ *   List      for `volume ls`                             for `volume reload`
+ *   Mount     for each start or restart of a container,   for the first user only, which is a container or
+ *             for `docker cp`, and to copy an image's     `volume mount`, and always with the same ID. Later
+ *             files. Each container has its own ID.       users and restarts get that path without a call.
+ *   Unmount   for each Mount, but it can be lost. That    after the last user. None follows a Mount that has
+ *             of `docker cp` has the container's ID.      timed out, or a reboot.
+ *   Remove    for `volume rm`                             for `volume rm`
+ *
+ * Get, Path and List report a volume's directory in the host's mount. That path takes files unless the volume is held,
+ * and the mount point is sealed in case the mount goes away. Mount reports an own mount for an exclusive volume.
+ *
  * Docker takes every failure of Get, even a timeout, for "no such volume" and may then create a local one. It also does
  * not retry a container that has failed to start. The replies during an outage follow from that:
  *
@@ -14,6 +34,7 @@
 #include <stdatomic.h>
 
 #include "daemon/volume/driver.h"
+#include "daemon/volume/own_mounts.h"
 #include "mount/slow_links.h"
 
 struct protocol {
@@ -21,13 +42,16 @@ struct protocol {
     const char *state; /* a directory with an empty file for each volume that this host has seen */
     /* The remaining fields start zeroed. */
     atomic_bool reached_by_plugin, reached_by_engine; /* whether the cluster has replied since that has started */
+    atomic_bool has_sealed;                           /* the host's mount point */
     struct slow_links links;
 };
 
 /* Returns the reply, which has the member "Err" after a failure, or NULL if `call` is not part of the protocol.
- * `request` is NULL if the body was not JSON. `caller` is the process that has sent it, or 0 if that is unknown. */
-json_t *protocol_call(struct protocol *p, pid_t caller, const char *call, const json_t *request);
-/* Call it before the first call and at the end. It unmounts the links, also those of a plugin that has crashed. */
-void protocol_remove_links(struct protocol *p);
+ * `request` is NULL if the body was not JSON. */
+json_t *protocol_call(struct protocol *p, struct own_mounts_caller caller, const char *call, const json_t *request);
+/* Call these before the first call, every OWN_MOUNTS_SWEEP_S, and at the end. */
+void protocol_start(struct protocol *p);
+void protocol_sweep(struct protocol *p);
+void protocol_stop(struct protocol *p);
 
 #endif

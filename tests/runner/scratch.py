@@ -3,6 +3,7 @@ import contextlib
 import os
 import shutil
 import signal
+import subprocess
 import sys
 import tempfile
 
@@ -19,10 +20,18 @@ def clean_up_on_signals(base):
             signal.signal(number, handler)
 
 
+def remove(base: str) -> None:
+    """The volume plugin leaves immutable directories."""
+    shutil.rmtree(base, ignore_errors=True)
+    if os.path.exists(base):
+        subprocess.run(["chattr", "-R", "-f", "-i", base], stderr=subprocess.DEVNULL, check=False)
+        shutil.rmtree(base, ignore_errors=True)
+
+
 def clean_up(number, base):
     processes.kill_descendants()
     processes.reap(base)
-    shutil.rmtree(base, ignore_errors=True)
+    remove(base)
     print("interrupted: all test processes were stopped and their mounts removed")
     return 128 + number
 
@@ -36,4 +45,4 @@ def directory(results):
         yield base
     finally:
         if not any(run.test.scratch for run in results.failed):
-            shutil.rmtree(base, ignore_errors=True)
+            remove(base)

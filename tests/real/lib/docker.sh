@@ -59,4 +59,23 @@ stop_engine_and_plugin() {
     wait "$runtime"
 }
 
+# pack_image prints the archive of an image that has BusyBox.
+pack_image() {
+    mkdir -p "$WORK/image/bin"
+    cp "$(command -v busybox)" "$WORK/image/bin"
+    for program in sh sleep cat cp ls tar; do ln -sf busybox "$WORK/image/bin/$program"; done
+    tar -C "$WORK/image" -c .
+}
+
+# in_work PATH must precede every use of a path from an engine, which may be empty. "$path/" would be the root directory.
+in_work() { [[ $1 == "${WORK:?}"/?* ]] || die "'$1' is not in the directory of this case"; }
+
+# refuses PATH requires that root can put nothing there, nor take it for an empty volume.
+refuses() {
+    in_work "$1"
+    expect 1 . sh -c "mkdir -p '$1' && touch '$1/file' || exit 1"
+    expect '[1-9]*' . rsync -a "$WORK/image/" "$1/"
+    expect 2 . ls "$1/"
+}
+
 driver_of() { docker volume inspect --format '{{.Driver}}' "$1"; }

@@ -8,6 +8,7 @@
 isolate --net --pid --fork --kill-child --mount-proc
 # shellcheck source=tests/real/lib/docker.sh
 . "$TOP/tests/real/lib/docker.sh"
+needs rsync
 prepare_for_containers
 cd "$WORK"
 mkdir -p bin image/bin
@@ -20,7 +21,7 @@ until_ok 60 docker version
 cp "$(command -v busybox)" image/bin/sh
 tar -C image -c . | docker import - busybox >/dev/null
 
-on() { bash -ec "${2//\/mnt\/quorumfs/$WORK/m2}"; }
+on() { HOME=$WORK bash -ec "${2//\/mnt\/quorumfs/$WORK/m2}" | sed "s|$WORK/m2|/mnt/quorumfs|"; return "${PIPESTATUS[0]}"; }
 export -f on
 QUORUMFS_CLUSTER=$D PATH=$WORK/bin:$PATH python3 "$TOP/tests/real/lib/guide.py" "$TOP/docs/guides/docker.md"
 refute grep data <<<"$(q volume list -C "$D")"

@@ -46,7 +46,15 @@ upgrade_node() {
 }
 
 docker volume create --driver quorumfs --opt exclusive=false shared
-docker volume create --driver quorumfs db
+for name in db missed; do docker volume create --driver quorumfs $name; done
+
+say "the previous release lets a restore end on the local disk, and hides it below the mount of db"
+for name in db missed; do
+    path=$(docker volume inspect --format '{{.Mountpoint}}' $name)
+    in_work "$path"
+    mkdir -p "$path"
+    echo $name >"$path/restored"
+done
 for name in shared db; do start $name; done
 both_progress
 
@@ -60,6 +68,9 @@ wait "$plugin"
 start_plugin
 both_progress
 has_level 0.13.0
+grep 'volume db: its mount hides files' plugin.log
+expect 0 "^$WORK/plugin-state/missed\+local$" docker volume inspect --format '{{.Status.local_files}}' missed
+expect 0 '^missed$' cat plugin-state/missed+local/mount/restored
 docker volume create --driver quorumfs early
 
 say "the other members follow"
@@ -69,7 +80,7 @@ both_progress
 expect 1 'Read-only' rm "$P/volumes/db/numbers"
 touch "$P/volumes/shared/other"
 docker volume create --driver quorumfs later
-expect 0 '^db early later$' sh -c "'$QFS' volume list '$P/volumes' --json |
+expect 0 '^db early later missed$' sh -c "'$QFS' volume list '$P/volumes' --json |
     jq -r '[.volumes[] | select(.exclusive) | .path | split(\"/\")[-1]] | sort | join(\" \")'"
 
 say "every line has arrived, and the new plugin releases the volume of the old one"
@@ -81,5 +92,11 @@ for name in shared db; do
     seq "$(wc -l <"$P/volumes/$name/numbers")" | cmp - "$P/volumes/$name/numbers"
 done
 until_ok 30 touch "$P/volumes/db/other"
-expect 0 '^numbers other$' docker run --rm --network none --volume db:/data busybox /busybox sh -c 'cd /data; echo *'
+list() { docker run --rm --network none --volume db:/data busybox /busybox sh -c 'cd /data; echo *'; }
+expect 125 'on the local disk' list
+path=$(docker volume inspect --format '{{.Mountpoint}}' db)
+in_work "$path"
+cp -a plugin-state/db+local/mount/. "$path"
+rm -r plugin-state/db+local
+expect 0 '^numbers other restored$' list
 stop_engine_and_plugin

@@ -48,7 +48,7 @@ expect 0 '^local$' driver_of ordinary
 
 say "an exclusive volume"
 docker volume create --driver quorumfs db
-expect 0 "^$WORK/plugin-state/" docker volume inspect --format '{{.Mountpoint}}' db
+expect 0 "^$P/volumes/db$" docker volume inspect --format '{{.Mountpoint}}' db
 store "$(create --volume db:/data)"
 cmp file "$P/volumes/db/file"
 refute grep plugin-state /proc/mounts

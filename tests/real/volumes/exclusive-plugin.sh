@@ -53,7 +53,7 @@ on 1 "$podman volume unmount db; test ! -e $POINT"
 until_ok 5 holder_is null
 expect 0 '^\{\}$' call 2 Create '' '"exclusive": "true"'
 expect 0 '^\{\}$' call 2 Create
-expect 0 "\"Mountpoint\":\"$POINT\".*\"exclusive\":true" call 2 Get
+expect 0 "\"Mountpoint\":\"/mnt/quorumfs/volumes/db\".*\"exclusive\":true" call 2 Get
 expect 0 'another value of exclusive' call 2 Create '' '"exclusive": "false"'
 expect 0 'needs true or false' call 2 Create '' '"exclusive": "maybe"'
 VOLUME=shared expect 0 'writeback needs an exclusive volume' call 1 Create '' '"exclusive": "false", "writeback": "true"'
@@ -96,6 +96,7 @@ run 1 old
 ip link set port1 down
 on 2 "mount -t tmpfs none /dev/shm; $podman volume create --driver quorumfs db; $podman volume mount db" # It needs the timeout.
 run 2 new
+on 2 "$podman volume unmount db"
 ip link set port1 up
 logged old 'not connected'
 expect 0 '^first old new$' on 2 "uniq $POINT/rows | xargs"

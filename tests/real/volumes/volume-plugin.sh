@@ -65,6 +65,8 @@ expect 32 busy umount -f "$P" 9<"$P/volumes/data/file" # aborts the busy mount a
 until_ok 20 sh -c "! ls $P"
 expect 0 '^\{"Err":"[^"]*"\}$' call VolumeDriver.Mount '{"Name": "data"}'
 umount -l "$P" || true # the mount process may have removed it
+expect 1 'not permitted' mkdir -p "$P/volumes/data"
+chattr -i "$P"
 mkdir -p "$P/volumes/data"
 for name in Mount Path Get Create; do expect 0 'is not mounted' call "VolumeDriver.$name" '{"Name": "data"}'; done
 expect 125 'is not mounted' engine mount data

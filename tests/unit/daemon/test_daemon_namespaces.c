@@ -1,4 +1,5 @@
-/* The volume plugin hands out the path of an exclusive volume only to a process that sees the mount there. */
+/* The volume plugin hands out the path of an exclusive volume only to a process that sees the mount there. That
+ * path never accepts files for the local disk, and Podman can use it until it sends Unmount. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -10,14 +11,20 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
 
+#include "admin/client/host/mount_table.h"
 #include "daemon/volume/attempt.h"
 #include "daemon/volume/protocol.h"
 #include "util/file.h"
 #include "util/mounts.h"
 #include "util/subprocess.h"
 
-enum { DEVICE = 70, FORMER_DEVICE };
+#define HOST_POINT "/host"
+#define HOST_PATH  HOST_POINT "/volumes/db"
+
+enum { DEVICE = 70, FORMER_DEVICE, MANY_SWEEPS = 30 };
 /* No process has these ids. The first receives the host's mounts, and the last has kept the copy of an earlier mount.
  */
 enum { SHARING = INT_MAX - 2, PRIVATE, STALE };
@@ -26,7 +33,11 @@ static struct {
     char state[PATH_MAX], point[PATH_MAX];
     struct mounts_row row;
     struct protocol protocol;
-    bool is_silent;
+    const char *user;
+    int connection;
+    unsigned mounts; /* that have been made */
+    bool is_silent, is_dead, is_held_elsewhere;
+    bool sealed_host, sealed_parent, sealed_point;
 } host;
 
 /* NOLINTBEGIN(clang-diagnostic-reserved-identifier): the linker requires these names */
@@ -38,11 +49,18 @@ void __wrap_mount_abort(const char *point, dev_t device);
 int __wrap_mount_ask(const char *point, unsigned ms);
 struct mounts __wrap_mounts_read(pid_t process);
 void __wrap_mounts_free(struct mounts *mounts);
+bool __wrap_mount_is_at(const char *point);
+int __wrap_bare_point_seal(const char *point, bool on);
+int __wrap_bare_point_cover(const char *point);
+bool __wrap_mount_table_locate(const char *path, struct mount_entry *out, char rest[PATH_MAX]);
 
 struct attempt __wrap_attempt_call(const struct driver *d, enum driver_verb verb, const json_t *request, uint64_t ms)
 {
     if (host.is_silent) return (struct attempt){DRIVER_SILENT, driver_error("no answer")};
-    return (struct attempt){DRIVER_DONE, json_pack("{s{ss ss}}", "Exclusive", "Id", "5", "Source", "cluster:/db")};
+    if (host.is_held_elsewhere && json_is_true(json_object_get(request, "IfFree")))
+        return (struct attempt){DRIVER_REFUSED, driver_error("busy")};
+    return (struct attempt){DRIVER_DONE, json_pack("{ss s{ss ss}}", "Mountpoint", HOST_PATH, "Exclusive", "Id", "5",
+                                                   "Source", "cluster:/db")};
 }
 
 int __wrap_slow_links_mount(struct slow_links *links, const char *point) { return 0; }
@@ -52,16 +70,38 @@ int __wrap_subprocess_run(const char *const *argv, const struct subprocess_optio
 {
     while (argv[1]) argv++;
     snprintf(host.point, sizeof host.point, "%s", *argv);
+    host.is_dead = false;
+    host.mounts++;
     return 0;
 }
 
 dev_t __wrap_mount_device(const char *point) { return strcmp(point, host.point) == 0 ? DEVICE : 0; }
 void __wrap_mount_abort(const char *point, dev_t device) { host.point[0] = '\0'; }
-int __wrap_mount_ask(const char *point, unsigned ms) { return 0; }
+int __wrap_mount_ask(const char *point, unsigned ms) { return host.is_dead ? -ENOTCONN : 0; }
+bool __wrap_mount_is_at(const char *point) { return __wrap_mount_device(point); }
+int __wrap_bare_point_cover(const char *point) { return 0; }
+
+int __wrap_bare_point_seal(const char *point, bool on)
+{
+    if (strcmp(point, HOST_POINT) == 0)
+        host.sealed_host = on;
+    else if (strstr(point, "/db/mount"))
+        host.sealed_point = on && access(point, F_OK) == 0;
+    else if (strstr(point, "/.exclusive"))
+        host.sealed_parent = on;
+    return 0;
+}
+
+bool __wrap_mount_table_locate(const char *path, struct mount_entry *out, char rest[PATH_MAX])
+{
+    *out = (struct mount_entry){.point = HOST_POINT};
+    return true;
+}
 
 struct mounts __wrap_mounts_read(pid_t process)
 {
-    host.row = (struct mounts_row){.point = host.point, .device = process == STALE ? FORMER_DEVICE : DEVICE};
+    host.row = (struct mounts_row){
+        .point = host.point, .is_quorumfs = true, .device = process == STALE ? FORMER_DEVICE : DEVICE};
     return (struct mounts){.v = &host.row, .n = host.point[0] && process != PRIVATE};
 }
 
@@ -74,6 +114,8 @@ static int set_up(void **state)
     snprintf(host.state, sizeof host.state, "%s/plugin-XXXXXX", getenv("TMPDIR") ? getenv("TMPDIR") : "/tmp");
     assert_non_null(mkdtemp(host.state));
     host.protocol.state = host.state;
+    host.user = "1";
+    host.connection = -1;
     return 0;
 }
 
@@ -86,8 +128,8 @@ static int tear_down(void **state)
 /* Returns whether the reply has that member, with these words in it. */
 static bool replies(pid_t caller, const char *call, const char *member, const char *words)
 {
-    json_t *request = json_pack("{ss ss}", "Name", "db", "ID", "1");
-    json_t *reply = protocol_call(&host.protocol, caller, call, request);
+    json_t *request = json_pack("{ss ss}", "Name", "db", "ID", host.user);
+    json_t *reply = protocol_call(&host.protocol, (struct own_mounts_caller){caller, host.connection}, call, request);
     const char *text = json_string_value(json_object_get(reply, member));
     const bool found = text && strstr(text, words);
     json_decref(reply);
@@ -114,8 +156,8 @@ static void test_whoever_follows_a_link_must_see_the_mount(void **state)
 {
     const struct slow_links *links = &host.protocol.links;
     char target[PATH_MAX];
-    assert_true(replies(SHARING, "/VolumeDriver.Path", "Mountpoint", "/.exclusive/db/mount"));
-    json_decref(protocol_call(&host.protocol, SHARING, "/Plugin.Activate", NULL));
+    assert_true(replies(SHARING, "/VolumeDriver.Path", "Mountpoint", HOST_PATH));
+    assert_false(replies(SHARING, "/Plugin.Activate", "Err", ""));
     host.is_silent = true;
     assert_true(replies(SHARING, "/VolumeDriver.Mount", "Mountpoint", "/.pending/db:1"));
     host.is_silent = false;
@@ -125,12 +167,105 @@ static void test_whoever_follows_a_link_must_see_the_mount(void **state)
     assert_string_equal(target, host.point);
 }
 
+static void attach(const char *user)
+{
+    host.user = user;
+    assert_true(replies(SHARING, "/VolumeDriver.Mount", "Mountpoint", "/.exclusive/db/mount"));
+}
+
+static void sweep(unsigned times)
+{
+    while (times--) protocol_sweep(&host.protocol);
+}
+
+/* Returns a path below the state directory, which lasts until the next call. */
+static const char *in_state(const char *rest)
+{
+    static char path[2 * PATH_MAX];
+    snprintf(path, sizeof path, "%s/%s", host.state, rest);
+    return path;
+}
+
+static void test_every_reported_path_is_sealed(void **state)
+{
+    assert_true(replies(SHARING, "/VolumeDriver.Path", "Mountpoint", HOST_PATH));
+    assert_true(host.sealed_host);
+    attach("1");
+    assert_true(host.sealed_point && host.sealed_parent);
+    assert_false(replies(SHARING, "/VolumeDriver.Unmount", "Err", ""));
+    assert_int_not_equal(access(in_state(".exclusive/db"), F_OK), 0);
+    assert_true(host.sealed_parent);
+}
+
+static void test_local_files_are_neither_hidden_nor_deleted(void **state)
+{
+    assert_int_equal(file_make_directories(in_state(".exclusive/db/mount/table"), 0700, 0700), 0);
+    for (int i = 0; i < 2; i++) assert_true(replies(SHARING, "/VolumeDriver.Mount", "Err", "/db+local;"));
+    assert_int_equal(host.mounts, 0);
+    assert_int_equal(access(in_state("db+local/mount/table"), F_OK), 0);
+    assert_int_equal(file_remove_tree(in_state("db+local")), 0);
+    attach("1");
+}
+
+static void test_podman_keeps_its_mount_without_a_container(void **state)
+{
+    attach(OWN_MOUNTS_PODMAN);
+    assert_int_equal(file_replace(in_state(".exclusive/db/idle"), slice_str(""), 0600), 0); /* A container has run. */
+    sweep(MANY_SWEEPS);
+    assert_string_not_equal(host.point, "");
+    assert_int_equal(host.mounts, 1);
+    assert_false(replies(SHARING, "/VolumeDriver.Unmount", "Err", ""));
+    assert_string_equal(host.point, "");
+}
+
+static void test_podman_gets_a_new_mount_once_the_volume_stays_free(void **state)
+{
+    attach(OWN_MOUNTS_PODMAN);
+    host.is_dead = true;
+    for (int i = 0; i < MANY_SWEEPS; i++) {
+        host.is_held_elsewhere = i % 2;
+        sweep(1);
+    }
+    assert_int_equal(host.mounts, 1);
+    host.is_held_elsewhere = false;
+    sweep(MANY_SWEEPS);
+    assert_int_equal(host.mounts, 2);
+}
+
+static void test_a_reboot_ends_podmans_use(void **state)
+{
+    attach(OWN_MOUNTS_PODMAN);
+    host.point[0] = '\0';
+    protocol_start(&host.protocol);
+    sweep(MANY_SWEEPS);
+    assert_int_equal(host.mounts, 1);
+    assert_int_not_equal(access(in_state(".exclusive/db"), F_OK), 0);
+}
+
+static void test_an_engine_that_has_given_up_holds_nothing(void **state)
+{
+    int ends[2];
+    assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, ends), 0);
+    close(ends[1]);
+    host.connection = ends[0];
+    host.user = OWN_MOUNTS_PODMAN;
+    assert_true(replies(SHARING, "/VolumeDriver.Mount", "Err", "stopped waiting"));
+    assert_string_equal(host.point, "");
+    close(ends[0]);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_an_engine_must_see_the_mount, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_refusal_leaves_the_mount_to_its_user, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_whoever_follows_a_link_must_see_the_mount, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_every_reported_path_is_sealed, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_local_files_are_neither_hidden_nor_deleted, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_podman_keeps_its_mount_without_a_container, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_podman_gets_a_new_mount_once_the_volume_stays_free, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_reboot_ends_podmans_use, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_an_engine_that_has_given_up_holds_nothing, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

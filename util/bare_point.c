@@ -1,0 +1,94 @@
+/* bare_point.c - see bare_point.h. */
+#include "util/bare_point.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <libgen.h>
+#include <linux/fs.h>
+#include <stdlib.h>
+#include <sys/ioctl.h>
+#include <sys/mount.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/format.h"
+#include "util/file.h"
+#include "util/listing.h"
+#include "util/mounts.h"
+#include "util/syscalls.h"
+
+#define COVER_SOURCE "quorumfs-elsewhere"
+
+/* A copy of the parent's mount lacks the mounts below it. Only a privileged process can make one. */
+static int open_local(const char *point)
+{
+    const int flags = O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC;
+    char *parent = str_printf("%s", point), *name = str_printf("%s", point);
+    const int copy = sys_open_tree(AT_FDCWD, dirname(parent), OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC);
+    int fd = -1;
+    if (copy >= 0)
+        fd = openat(copy, basename(name), flags);
+    else if (bare_point_top(point) == TOP_OTHER)
+        fd = open(point, flags);
+    else
+        errno = EPERM;
+    if (fd < 0) fd = -errno;
+    if (copy >= 0) close(copy);
+    free(parent);
+    free(name);
+    return fd;
+}
+
+int bare_point_seal(const char *point, bool on)
+{
+    int flags = 0;
+    const int fd = open_local(point);
+    if (fd < 0) return fd;
+    int err = ioctl(fd, FS_IOC_GETFLAGS, &flags) ? -errno : 0;
+    int wanted = on ? flags | FS_IMMUTABLE_FL : flags & ~FS_IMMUTABLE_FL;
+    if (!err && wanted != flags) err = ioctl(fd, FS_IOC_SETFLAGS, &wanted) ? -errno : on ? file_sync(fd) : 0;
+    close(fd);
+    return err;
+}
+
+bool bare_point_has_files(const char *point)
+{
+    const int fd = open_local(point);
+    if (fd < 0) return false;
+    LISTING_AT(files, fd, ".", 0);
+    const bool found = listing_next(&files);
+    close(fd);
+    return found;
+}
+
+enum bare_point_top bare_point_top(const char *point)
+{
+    struct mounts mounts = mounts_read(0);
+    enum bare_point_top top = TOP_OTHER;
+    for (size_t i = 0; i < mounts.n; i++) {
+        const struct mounts_row *row = &mounts.v[i];
+        if (strcmp(row->point, point) != 0) continue;
+        top = row->is_quorumfs ? TOP_QUORUMFS : strcmp(row->source, COVER_SOURCE) == 0 ? TOP_COVER : TOP_OTHER;
+    }
+    mounts_free(&mounts);
+    return top;
+}
+
+/* The cover has no inode to spare. Unlike a read-only one, it lets a package's script set its owner and mode. */
+int bare_point_cover(const char *point)
+{
+    struct stat st;
+    if (bare_point_top(point) != TOP_OTHER) return 0;
+    if (lstat(point, &st) != 0) return -errno;
+    if (!S_ISDIR(st.st_mode)) return -ENOTDIR;
+    char *options =
+        str_printf("nr_inodes=1,size=4k,mode=%o,uid=%u,gid=%u", st.st_mode & ALLPERMS, st.st_uid, st.st_gid);
+    const int err = mount(COVER_SOURCE, point, "tmpfs", MS_NOSUID | MS_NODEV | MS_NOEXEC, options) == 0 ? 0 : -errno;
+    free(options);
+    return err;
+}
+
+void bare_point_uncover(const char *point)
+{
+    if (bare_point_top(point) == TOP_COVER) umount2(point, MNT_DETACH | UMOUNT_NOFOLLOW);
+}

@@ -1,0 +1,22 @@
+/* bare_point.h - keeps even root from writing to the local disk at a mount point whose filesystem is missing.
+ *
+ * A seal is the directory's immutable flag, which outlasts a reboot. A cover is an empty filesystem, which also hides
+ * the directory's files, and needs no such flag. Paths have no symbolic links. An int is 0 or a negative errno. */
+#ifndef QFS_UTIL_BARE_POINT_H
+#define QFS_UTIL_BARE_POINT_H
+
+#include <stdbool.h>
+
+/* These two reach the local directory also while something is mounted on it. */
+int bare_point_seal(const char *point, bool on);
+bool bare_point_has_files(const char *point);
+
+enum bare_point_top { TOP_OTHER, TOP_COVER, TOP_QUORUMFS };
+
+enum bare_point_top bare_point_top(const char *point);
+/* It does nothing if a cover or a quorumfs is on top. */
+int bare_point_cover(const char *point);
+/* Removes the cover if it is on top. */
+void bare_point_uncover(const char *point);
+
+#endif
