@@ -135,7 +135,9 @@ Unmount with *umount*(8), or as an ordinary user with *fusermount3 -u*. During a
 
 *inotify*
 	Report the changes of other mounts and of *quorumfs kv* to programs that use *inotify*(7). This needs root, and
-	cannot be combined with *ro*. With write-back, a recursive watcher can make changes synchronous. See SEMANTICS.md.
+	cannot be combined with *ro*. A program that watches a whole tree reads each new directory. That can slow down a
+	write-back mount that is filling the directory, whose changes may then have to wait for the cluster. See
+	SEMANTICS.md.
 
 *dbguard*, *nodbguard*
 	By default, a SQLite database in WAL mode or an LMDB database cannot be opened while another mount has it
@@ -172,8 +174,8 @@ Mount as root, outside any container, so that all users get quick replies. Other
 - Programs outside the mount's PID namespace get no quick replies.
 - Without CAP_SYS_PTRACE, only root and the mount's owner get them. For these two, *access*(2) and *chdir*(2) of the
   mount point then follow the last known permissions.
-- Without CAP_SYS_PTRACE or CAP_SYS_ADMIN, a program may be impossible to kill while it waits for the same name as
-  another. Kill both.
+- Without CAP_SYS_PTRACE or CAP_SYS_ADMIN, if two programs wait for the lookup of the same file name, one of them may
+  be impossible to kill. Kill both.
 
 To show a directory at a second place, mount it with _CLUSTER_:/_PATH_ instead of binding it. Until the cluster answers,
 a bind mount appears as an empty directory, so *rsync --delete* would empty a mirror of it. If you do bind a directory,

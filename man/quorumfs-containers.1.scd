@@ -33,7 +33,7 @@ The Helm chart runs these commands in its pods; see guides/helm.md.
 
 *pod setup* *--namespace* _NAME_ [*--members* _LIST_]
 	Unless a Node has the label quorumfs/member, create the Secret quorumfs-ca and label the first members. Each volume
-	is mounted with an identity of its own, and a new CA replaces all of those.
+	is mounted with an identity of its own from this CA. If the CA changes, all those identities are replaced.
 
 *pod prepare* *--namespace* _NAME_ *--node* _NAME_ *--state* _DIR_ [*--kubelet* _DIR_] [*--keep-for-pods* _N_]
 	Write the identities and settings of this Node's member. A missing Secret is restored from _DIR_. If the kubelet's

@@ -43,7 +43,7 @@ The reserve does not cover these requests:
 
 - a new session if the volume has 1,024 sessions, or a new lock if it has 1,024 locks;
 - an ordinary put while mounts keep 256 deleted files of the volume open;
-- an ordinary put while the metadata cannot grow at all.
+- an ordinary put while the shortage is so severe that the nodes accept no further metadata.
 
 ## Faulty disks
 

@@ -159,7 +159,8 @@ kept\_bytes
 
 refused\_writes, last\_refused\_write\_us
 	The number of requests that have failed with ENOSPC or EDQUOT, and the time since the last such failure. That time
-	ignores failures of unrelated users and processes, and is null if there was none.
+	covers only failures of the user who asks, of root, and of the asking process's descendants. It is null if there was
+	none.
 
 late\_changes, rescued\_changes, rescued\_files
 	The results of interrupted write-back; see CACHING.md.

@@ -73,7 +73,8 @@ this scrub. So does a *join* whose machine has the old member's address or data 
 	Transfer leadership to member _ID_, or to the most up-to-date voter, and pin it there. _ID_ may be the leader itself.
 
 *transfer* *--unpin* [*--timeout* _TIME_] [*--json*]
-	Remove the pin, and end the waiting times after earlier moves.
+	Remove the pin. The leadership may then move to a busy machine at once, without the pause that normally follows an
+	earlier move.
 
 Without a pin, the leadership moves to a member whose machine makes nearly all changes; see *quorumfs-internals*(7).
 A pin prevents only that. A leader still makes way if it stops, is a witness, or has a full or hanging disk or bad links.

@@ -99,8 +99,8 @@ reloads its identity.
 	may use a twentieth of the filesystem, or 4 GiB if that is less.
 
 *--share* _SIZE_
-	Take at most this much of the filesystem of *--data*, which is at least 128M. The node treats that as the size of
-	its disk. If it already has more, it keeps its files and refuses writes.
+	Take at most this much of the filesystem of *--data*. _SIZE_ must be at least 128M. The node treats that as the size
+	of its disk. If it already has more, it keeps its files and refuses writes.
 
 *--ssd-cache* _SIZE_
 	Limit the copies that *--data* keeps of small files and databases on slower data disks, or delete them with *off*.

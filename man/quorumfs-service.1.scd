@@ -22,8 +22,8 @@ A service is a set of systemd units that run on whichever machine has their volu
 	the units, and from then on they start only while this machine has the volume.
 
 	A missing volume is created. If the volume is empty and has no service yet, the files in the mount point are copied
-	into it. The command returns when the service runs on some machine, and does not wait after *service stop*. You can
-	repeat it, and an omitted option then keeps its value.
+	into it. The command returns when the service runs on some machine. If *service stop* has stopped the service, the
+	command does not wait for that. You can repeat it, and an omitted option then keeps its value.
 
 	The command refuses a _NAME_ that belongs to another volume, and a volume whose service has another name. Name a
 	socket or timer together with the unit that it starts. If a socket has Accept=yes, its template must be PartOf= the

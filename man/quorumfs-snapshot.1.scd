@@ -18,10 +18,10 @@ quorumfs-snapshot - take snapshots, and restore files from them
 	Take a snapshot of the whole tree and print its name.
 
 *snapshot* _VERB_ *--volume* _PATH_ ...
-	Use the snapshots and the schedule of one volume, which keep nothing else. *delete --all* deletes all of them.
-	A command that is given a path in the volume finds these snapshots too. SNAPSHOTS.md describes what happens if the
-	cluster has one of the same name. After a switch to a standby, the old source keeps a volume's snapshots even if the
-	new source deletes that volume. Use the _PATH_ that *list* shows for them.
+	Use the snapshots and the schedule of one volume. Such a snapshot contains only that volume. *delete --all* deletes
+	all of them. A command that is given a path in the volume finds these snapshots too. SNAPSHOTS.md describes what
+	happens if the cluster has one of the same name. After a switch to a standby, the old source keeps a volume's
+	snapshots even if the new source deletes that volume. Use the _PATH_ that *list* shows for them.
 
 *snapshot list* [*--json*]
 	Show the snapshots, the space that they retain, and the schedules.
