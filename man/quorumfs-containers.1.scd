@@ -19,9 +19,9 @@ quorumfs-containers - provide volumes to Docker, Podman and Kubernetes
 	Each volume is a directory in _DIR_, which is inside a mount. Exclusive volumes are mounted below *--state*, by
 	default /var/lib/quorumfs-volume-plugin, so do not delete that directory while containers run.
 
-	A path that the plugin reports never accepts files for the local disk. To ensure that, the plugin sets the
-	attribute *i* of *chattr*(1) on the mount point above _DIR_, and on some directories below *--state*. Files that
-	it finds at the mount point of an exclusive volume move to _NAME_+local in the state directory. This host cannot
+	A file that you write to a path that the plugin reports never ends up on the local disk. To ensure that, the plugin
+	sets the attribute *i* of *chattr*(1) on the mount point above _DIR_, and on some directories below *--state*. Files
+	that it finds at the mount point of an exclusive volume move to _NAME_+local in the state directory. This host cannot
 	mount that volume until you have taken them away.
 
 	Podman keeps an exclusive volume mounted until it unmounts it. If that mount ends, the plugin replaces it once

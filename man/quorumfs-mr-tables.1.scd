@@ -42,8 +42,9 @@ sort. With only *--where* or *--columns*, it copies the selected rows in their o
 
 *--missing* _LIST_
 	Read cells with one of these texts as empty, as in *--missing NA,-*. An item _COLUMN_=_TEXT_ applies to that column
-	alone. Use that form for a key, such as a column of *--by*. A job fails if a plain item would empty a key. Put a
-	text that has an equals sign in double quotes.
+	alone. Use that form for a key, such as a column of *--by*. For example, *--by country --missing NA* fails if a
+	country is NA, which may be Namibia. Write *--missing price=NA* or *--missing country=NA* to say which column you
+	mean. Put a text that has an equals sign in double quotes.
 
 *--csv-escape* _C_
 	The character that escapes a quote inside CSV quotes.
@@ -168,7 +169,7 @@ summary, a join, sorted groups and the mapper identity compare in Unicode's form
 |  A separator inside quotes, without *--input-format csv*
 :  The job fails if it uses that field.
 |  An unclosed quote, or text after a closing one
-:  The job fails. In a log with spaces, only that row is bad.
+:  The job fails. If spaces separate the fields, as in a log, only that row is bad.
 
 ## Bad rows
 
@@ -183,18 +184,18 @@ A bad row fails a job that uses columns, unless *--skip-bad* leaves it out.
 |  A separator after the last column
 :  It is ignored if every row has one.
 |  A last row with a label such as Total
-:  It is bad if this job or a later one of the chain could add it to other rows, or if a sort by another column has *--limit*.
+:  It is bad if it could distort the result. That is so if this job or a later one of the chain could add it to other rows. It is also so in a sort with *--limit*, unless that sorts by the column with the label.
 |  A NUL
 :  The row is bad.
-|  A used cell that is not UTF-8 or lacks its type
+|  A cell that the job uses is not UTF-8, or is not the number or time that the job needs
 :  The row is bad.
 |  A blank line, or an empty row of a spreadsheet
 :  It is not bad.
-|  A row that equals a header of several names
-:  It is left out. If all names are numbers, the job fails.
-|  A row that equals a header of one name
-:  It is data if its column has the *--type* text, and is left out with another type. Otherwise the job fails.
-|  Several names of the header in another order or case
+|  The header appears again as a row, in a table with several columns
+:  That row is left out. If all names are numbers, it might be data, so the job fails.
+|  The header appears again as a row, in a table with one column
+:  The row might be data, so the job fails unless the column has a *--type*. With the type text, the row is data. With another type, it is left out.
+|  A row repeats the header's names in another order or letter case, in a table with several columns
 :  The job fails.
 |  Files with different headers
 :  The job fails, unless it selects its columns by name.
@@ -216,8 +217,8 @@ repeat its time. Periods are still in UTC, and so is the value of a condition un
 A key is printed in one spelling. For example, 5.0 and 5e0 become 5, and the format %m/%d/%Y prints 1/2/2024 as
 01/02/2024. A time without a _FORMAT_ becomes 2024-05-31T06:15:00Z, or only its date at midnight.
 
-In a join, a name applies to each table that has it, and a number counts the joined columns. A column of *--on* without a type
-takes that of its partner.
+In a join, *--type price=number* applies to each table that has a column named price. A column number, as in *--type
+3=number*, refers to the columns of the joined row. A column of *--on* without a type takes that of its partner.
 
 [[ *Cells*
 :[ *Type*
@@ -256,9 +257,10 @@ Strings are decoded, numbers keep their digits, and arrays and objects are their
 writes. Null and absent members are empty. A string such as "12.5" counts as a number, but the rules of *Numbers* do not apply.
 
 A line is bad if it is not one valid object, has one of the job's paths twice, or nests more than 256 levels. Blank lines are
-ignored. If no line has one of the job's paths, the job fails, because the path is probably mistyped. It only warns
-if conditions on other paths leave no row, or if you add *--where* _PATH_*!=*, which selects the lines that have the
-path. Convert an array or indented JSON with *jq -c*.
+ignored. If no line has one of the job's paths, the job fails, because the path is probably mistyped. If the path may
+really be absent, add *--where* _PATH_*!=*. That selects the lines that have the path, and the job then only warns if
+there are none. It also only warns if your conditions on other paths have dropped every row. Convert an array or
+indented JSON with *jq -c*.
 
 A summary reads JSON Lines directly. A filter or a sort writes whole lines of JSON. With *--columns*, a built-in
 mapper turns each line into a row of those cells, separated by TABs and quoted as described under *JOINS*.
@@ -305,7 +307,7 @@ Conditions, periods, *min*, *max* and the sort option t read these times without
 |  20240531081500
 :  It is a date with its time of day.
 |  1717143300, also with 3, 6 or 9 more digits
-:  It counts since 1970, and its length gives the unit from 1973 to 2286. 0 is the start of 1970.
+:  It is the seconds since 1970, or with more digits the milliseconds, microseconds or nanoseconds. The length tells the unit for the years 1973 to 2286. 0 is the start of 1970.
 |  Two numbers
 :  They are compared as plain numbers, whatever their units. Only the sort option t converts them.
 |  The date 240531, or the zone CST, ET or Europe/Paris
@@ -320,7 +322,7 @@ Conditions, periods, *min*, *max* and the sort option t read these times without
 :  The row is bad.
 |  A field such as +2 after every time
 :  The job fails. Write a zone with two digits, as in +02.
-|  A number after each time, if only some of them can be zones
+|  A number follows each time, and only some of these numbers could be zones, as with +02 and +25
 :  The job fails.
 
 If spaces divide the fields, a time can span several of them, as in 2024-05-31 08:15:00 +0200. Name only its first
@@ -332,8 +334,8 @@ With the mappers sort and identity, *--sort-key* takes _NAME_[,_NAME_][:_OPTS_].
 in another position, the key 2 is ambiguous, and is refused. Write 2,2 for the second column, or 2:r to sort by the
 named one in reverse.
 
-Without options or with r alone, a column sorts by its *--type*. If it has none, a name sorts by value, as does a field of
-JSON Lines:
+Without options or with r alone, a column sorts by its *--type*. Without a type, the cells decide the order, as this
+table shows. That applies to a column that you give by its name, and to a field of JSON Lines.
 
 [[ *Cells*
 :[ *Result*
@@ -350,8 +352,8 @@ JSON Lines:
 |  A date such as 12/31/2023
 :  The row is bad.
 
-The options n and g read only numbers, and t only times. Other text then follows them, but a cell with a digit makes its row
-bad. The option b compares text.
+The options n and g read only numbers, and t only times. A cell without any digit, such as n/a, sorts after those
+values. An unreadable cell that has a digit makes its row bad. The option b compares text.
 
 ## Named columns
 

@@ -176,7 +176,8 @@ or trouble that the job has overcome.
 	Skip up to _N_ bad rows, or records on which the mapper fails; see *Bad records*.
 
 *--stateful*
-	Tell *--skip-bad* that the mapper keeps state, so that it may fail on a record only because earlier ones are missing.
+	Use this with *--skip-bad* if the mapper needs earlier records to accept a later one. Before the job skips a record,
+	it then always confirms that the mapper fails on it after reading the earlier records of its split.
 
 In addition to *--memory*, a task needs about ten copies of its largest record, a decompression window and the
 application's own state.
@@ -413,9 +414,12 @@ stored until the next one has finished.
 
 The events of *--json* are start, progress, note (which includes warnings and retried errors), done and failed. In a
 chain, events carry a stage and each job ends with stage\_done. *--dry-run* gives a plan event for each job. Where they
-apply, done has excluded\_files, unchanged\_files, deleted\_inputs, unfinished\_bytes and appended\_bytes; the workers'
-idle shares map\_idle and reduce\_idle, with idle\_advice; and local\_share, the share of the input that was read on a
-host that keeps it.
+apply, the event done has these fields:
+
+- excluded\_files, unchanged\_files, deleted\_inputs, unfinished\_bytes and appended\_bytes;
+- map\_idle and reduce\_idle, the share of each phase for which the workers were idle;
+- idle\_advice, which says why many workers were idle, and which option helps;
+- local\_share, the share of the input that was read on a host that keeps it.
 
 ## Named files
 
@@ -445,7 +449,8 @@ A built-in program that meets bad data fails the job at once.
 
 # HADOOP STREAMING
 
-A job that gets an option of Hadoop names the equivalent, also for the properties of keys, parts and compression.
+If you give a job an option of Hadoop, such as -mapper, its message names the option to use instead. It does the same
+for Hadoop's properties that concern keys, parts and compression.
 
 no -reducer, -reducer NONE
 	*--reduce identity*, *--reducers 0*
@@ -475,8 +480,8 @@ MR\_JOB, MR\_TASK, MR\_ATTEMPT
 	The job ID, the task number and the attempt number.
 
 MR\_INPUT\_FILE, MR\_INPUT\_OFFSET, MR\_INPUT\_BYTES
-	The split that a mapper reads. The file has the same name on every worker. In a compressed or converted
-	file, the numbers only give the share of the task.
+	The split that a mapper reads. The file has the same name on every worker. For a compressed or converted file, the
+	two numbers only show which fraction of the file the task has. Do not use them to seek in it.
 
 MR\_INPUT\_PATH
 	The path by which a command should open that file on this worker.
@@ -520,7 +525,7 @@ now/heaviest
 	The ten keys with the most values, which explain a slow reducer. It is usually empty for built-in totals.
 
 stderr/PHASE-TASK-ATTEMPT
-	The last 64 KiB of an attempt's stderr. A successful update keeps at most 20.
+	The last 64 KiB of an attempt's stderr. After *mr each --update* has succeeded, at most 20 of these files remain.
 
 A job checks that all hosts have the same version of its shared objects, of each *--file* and of the files that its commands
 name. *--resume* checks whether those files have changed. Neither check covers imported modules, the system's programs, or a
