@@ -20,11 +20,15 @@ def clean_up_on_signals(base):
             signal.signal(number, handler)
 
 
-def remove(base: str) -> None:
+def unseal(base: str) -> None:
     """The volume plugin leaves immutable directories."""
+    subprocess.run(["chattr", "-R", "-f", "-i", base], stderr=subprocess.DEVNULL, check=False)
+
+
+def remove(base: str) -> None:
     shutil.rmtree(base, ignore_errors=True)
     if os.path.exists(base):
-        subprocess.run(["chattr", "-R", "-f", "-i", base], stderr=subprocess.DEVNULL, check=False)
+        unseal(base)
         shutil.rmtree(base, ignore_errors=True)
 
 
@@ -44,5 +48,7 @@ def directory(results):
     try:
         yield base
     finally:
-        if not any(run.test.scratch for run in results.failed):
+        if any(run.test.scratch for run in results.failed):
+            unseal(base)
+        else:
             remove(base)
