@@ -124,10 +124,12 @@ static void open_parent(const char *state)
     bare_point_seal(path_of(state, "", "", path), false);
 }
 
-static void close_parent(const char *state)
+/* Without a seal, an empty file takes the place of a missing directory, so that `mkdir -p` fails there too. */
+static void close_parent(const char *state, const char *name)
 {
     char path[PATH_MAX];
-    bare_point_seal(path_of(state, "", "", path), true);
+    const int err = bare_point_seal(path_of(state, "", "", path), true);
+    if (err) mknod(path_of(state, "", name, path), S_IFREG | 0600, 0);
     pthread_mutex_unlock(&parent_mutex);
 }
 
@@ -139,8 +141,9 @@ static int make_directory(const char *state, const char *name)
     int err = file_make_directories(state, 0755, 0700);
     if (err) return err;
     open_parent(state);
+    unlink(path_of(state, "", name, path));
     err = file_make_directories(path, 0700, 0700);
-    close_parent(state);
+    close_parent(state, name);
     return err;
 }
 
@@ -148,6 +151,8 @@ json_t *own_mounts_path(const char *state, const char *name)
 {
     char path[PATH_MAX], *absolute = file_absolute(state);
     make_directory(state, "");
+    open_parent(state);
+    close_parent(state, name);
     json_t *text = json_string(path_of(absolute, name, "mount", path));
     free(absolute);
     return text;
@@ -188,11 +193,11 @@ static void remove_directory(const struct own_mount *m)
     for (size_t i = 0; i < sizeof own / sizeof *own; i++) file_remove_tree(own[i]);
     open_parent(m->state);
     bare_point_seal(m->point, false);
-    rmdir(m->point);
-    const bool has_moved =
-        rmdir(m->directory) != 0 && rename(m->directory, local_path_of(m->state, m->name, local)) == 0;
+    local_path_of(m->state, m->name, local);
+    bool has_moved = rmdir(m->point) != 0 && errno == ENOTEMPTY && rename(m->point, local) == 0;
+    has_moved |= rmdir(m->directory) != 0 && rename(m->directory, local) == 0;
     bare_point_seal(m->point, true);
-    close_parent(m->state);
+    close_parent(m->state, m->name);
     if (has_moved) log_error(check_local_files(m->state, m->name));
 }
 

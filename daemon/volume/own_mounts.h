@@ -12,8 +12,8 @@
  *     free       has one byte for each sweep in a row that has found the volume of an ended mount free
  *
  * A path that has been handed out must never accept files for the local disk, so mount/ and .exclusive are sealed
- * (util/bare_point.h). Files that are there nevertheless move to STATE/NAME+local, and the volume gets no new mount
- * until somebody has taken them away.
+ * (util/bare_point.h). Where that is impossible, NAME is an empty file while the volume is not in use. Files that are
+ * in mount/ nevertheless move to STATE/NAME+local, and the volume gets no new mount until somebody has taken them away.
  *
  * Docker's calls do not suffice to count its containers, so the kernel's mount tables decide as well. Podman uses the
  * path until it sends Unmount, and so keeps a mount until then. protocol.h has the details.

@@ -207,14 +207,15 @@ static json_t *unmount_volume(const struct protocol *p, const json_t *request)
     return json_object();
 }
 
-/* The process that applies a restart policy names its runtime. Unlike crun, runc fails on a dead mount, and Podman then
- * leaves the container stopped. */
-static bool restarts_with_runc(pid_t caller)
+/* Podman tells the plugin nothing of a restart, so only its command line shows one. The process that applies a restart
+ * policy names its runtime. Unlike crun, runc fails on a dead mount, and Podman then leaves the container stopped. */
+static bool needs_mount_at_once(pid_t caller)
 {
     struct buf line = {0};
     char *path = str_printf("/proc/%d/cmdline", (int)caller);
     const bool found =
-        file_read(path, COMMAND_MAX, &line) == 0 && line.n && memmem(line.p, line.n, "runc", sizeof "runc");
+        file_read(path, COMMAND_MAX, &line) == 0 && line.n &&
+        (memmem(line.p, line.n, "runc", sizeof "runc") || memmem(line.p, line.n, "\0restart", sizeof "\0restart"));
     buf_free(&line);
     free(path);
     return found;
@@ -253,7 +254,7 @@ json_t *protocol_call(struct protocol *p, struct own_mounts_caller caller, const
                                               [DRIVER_GET] = "/VolumeDriver.Get"};
     if (strcmp(call, "/Plugin.Activate") == 0) {
         p->reached_by_engine = false;
-        if (restarts_with_runc(caller.pid)) renew_mounts(p, true);
+        if (needs_mount_at_once(caller.pid)) renew_mounts(p, true);
         return json_pack("{s[s]}", "Implements", "VolumeDriver");
     }
     if (strcmp(call, "/VolumeDriver.Capabilities") == 0) return json_pack("{s{ss}}", "Capabilities", "Scope", "global");

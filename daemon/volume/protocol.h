@@ -7,18 +7,21 @@
  *                                                         volumes, and so also before a restart
  *   Get       for each look-up of a name. It shows this   before Create, and for `volume inspect`. It ignores
  *             Mountpoint in `volume inspect`.             this Mountpoint, and shows that of Mount or none.
- *   Create    if Get has failed                           if Get has failed
+ *   Create    if Get has failed. Its reply has no path.   if Get has failed
  *   Path      if it needs a Mountpoint and knows none     never
  *   List      for `volume ls`                             for `volume reload`
  *   Mount     for each start or restart of a container,   for the first user only, which is a container or
  *             for `docker cp`, and to copy an image's     `volume mount`, and always with the same ID. Later
- *             files. Each container has its own ID.       users and restarts get that path without a call.
- *   Unmount   for each Mount, but it can be lost. That    after the last user. None follows a Mount that has
- *             of `docker cp` has the container's ID.      timed out, or a reboot.
+ *             files. The ID is random for each mount.     users and restarts get that path without a call.
+ *   Unmount   for each Mount, but it can be lost. While   after the last user. None follows a Mount that has
+ *             a container runs, `docker cp` uses its ID.  timed out, or a reboot.
  *   Remove    for `volume rm`                             for `volume rm`
  *
  * Get, Path and List report a volume's directory in the host's mount. That path takes files unless the volume is held,
  * and the mount point is sealed in case the mount goes away. Mount reports an own mount for an exclusive volume.
+ *
+ * The Source in `docker inspect` is the path that Docker had cached when it created the container. Create and Unmount
+ * leave that cache empty, and Docker does not call Path then, so no plugin can prevent an empty Source.
  *
  * Docker takes every failure of Get, even a timeout, for "no such volume" and may then create a local one. It also does
  * not retry a container that has failed to start. The replies during an outage follow from that:

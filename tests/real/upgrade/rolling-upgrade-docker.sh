@@ -70,7 +70,7 @@ both_progress
 has_level 0.13.0
 grep 'volume db: its mount hides files' plugin.log
 expect 0 "^$WORK/plugin-state/missed\+local$" docker volume inspect --format '{{.Status.local_files}}' missed
-expect 0 '^missed$' cat plugin-state/missed+local/mount/restored
+expect 0 '^missed$' cat plugin-state/missed+local/restored
 docker volume create --driver quorumfs early
 
 say "the other members follow"
@@ -96,7 +96,17 @@ list() { docker run --rm --network none --volume db:/data busybox /busybox sh -c
 expect 125 'on the local disk' list
 path=$(docker volume inspect --format '{{.Mountpoint}}' db)
 in_work "$path"
-cp -a plugin-state/db+local/mount/. "$path"
+cp -a plugin-state/db+local/. "$path"
 rm -r plugin-state/db+local
 expect 0 '^numbers other restored$' list
+
+say "after the documented commands, the plugin's directory can be deleted"
+until_ok 30 test ! -e plugin-state/.exclusive/db
+kill "$plugin"
+wait "$plugin"
+expect 1 'not permitted' mkdir plugin-state/.exclusive/db
+(cd plugin-state && manual_example CONTAINERS 'The paths of the plugin' | grep -v '^cd ' | sh)
+mkdir plugin-state/.exclusive/db
+rm -r plugin-state
+start_plugin
 stop_engine_and_plugin

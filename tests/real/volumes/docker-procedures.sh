@@ -67,6 +67,14 @@ refuses "$own/new/mount"
 docker volume rm new
 refuses "$own/new/mount"
 
+say "files that were copied to the path of a removed volume reach a new one by the advised steps"
+rsync -a first/ "$P/volumes/new/"
+expect 125 'rename it, create the volume, and copy' run --volume new:/data box ls /data
+mv "$P/volumes/new" "$P/volumes/aside"
+docker volume create --driver quorumfs new
+cp -a "$P/volumes/aside/." "$P/volumes/new"
+expect 0 '^one$' run --volume new:/data box cat /data/sub/table
+
 say "a power cut leaves no mount and no plugin"
 kill -9 "$plugin"
 wait "$plugin" || true
@@ -85,4 +93,17 @@ refuses "$(docker volume inspect --format '{{.Mountpoint}}' db | grep .)"
 second_mount
 docker restart db
 expect 0 '^one$' docker exec db cat /dbdata/sub/table
+
+say "the path of a mount also refuses on a filesystem without the immutable flag"
+docker stop db
+kill "$plugin"
+wait "$plugin"
+mkdir flagless
+mount -t ramfs none flagless
+start_plugin --state "$WORK/flagless"
+for _ in 1 2; do
+    expect 0 '^one$' run --volume db:/data box cat /data/sub/table
+    until_ok 20 test ! -d flagless/.exclusive/db
+    refuses "$WORK/flagless/.exclusive/db/mount"
+done
 stop_engine_and_plugin

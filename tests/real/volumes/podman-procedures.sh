@@ -48,10 +48,31 @@ kill_for_good "$(cat "${point%/*}/pid")"
 until_ok 40 grep 'mounting .* again' plugin.log
 progresses
 refute test "$(podman inspect --format '{{.RestartCount}}' app)" = 0
+
+say "so does one that is restarted by hand at once"
+podman run --detach --name manual --stop-timeout 0 --volume copy:/data box sleep 9999
+kill_for_good "$(cat plugin-state/.exclusive/copy/pid)"
+podman restart manual
+podman exec manual ls /data
+podman rm --force manual
+
+say "a restart fails while another mount has the volume, and the container can be started afterwards"
+kill -STOP "$plugin"
+kill_for_good "$(cat "${point%/*}/pid")"
+q mount -o exclusive,wait=60s "$D:/volumes/app" rival
+rows=$(wc -l <rival/rows)
+kill -CONT "$plugin"
+until_ok 60 test ! -e "$point"
+holder_is app '".*/rival"'
+refute has_rows "$rows"
+expect 125 'stop the containers that use it there' podman start app
+umount rival
+until_ok 30 podman start app
+progresses
 podman rm --force app
 holder_is app null
 
-say "but not while another mount has the volume, and the path does not look empty meanwhile"
+say "an ended mount is not replaced while another has the volume, and the path does not look empty meanwhile"
 podman volume mount app
 kill -STOP "$plugin"
 umount "$point"

@@ -36,7 +36,7 @@ static struct {
     const char *user;
     int connection;
     unsigned mounts; /* that have been made */
-    bool is_silent, is_dead, is_held_elsewhere;
+    bool is_silent, is_dead, is_held_elsewhere, lacks_seals;
     bool sealed_host, sealed_parent, sealed_point;
 } host;
 
@@ -83,6 +83,7 @@ int __wrap_bare_point_cover(const char *point) { return 0; }
 
 int __wrap_bare_point_seal(const char *point, bool on)
 {
+    if (host.lacks_seals) return -ENOTTY;
     if (strcmp(point, HOST_POINT) == 0)
         host.sealed_host = on;
     else if (strstr(point, "/db/mount"))
@@ -197,12 +198,23 @@ static void test_every_reported_path_is_sealed(void **state)
     assert_true(host.sealed_parent);
 }
 
+static void test_a_path_refuses_without_seals(void **state)
+{
+    host.lacks_seals = true;
+    json_decref(own_mounts_path(host.state, "db"));
+    assert_int_equal(file_make_directories(in_state(".exclusive/db/mount"), 0700, 0700), -ENOTDIR);
+    attach("1");
+    assert_false(replies(SHARING, "/VolumeDriver.Unmount", "Err", ""));
+    sweep(1);
+    assert_int_equal(file_make_directories(in_state(".exclusive/db/mount"), 0700, 0700), -ENOTDIR);
+}
+
 static void test_local_files_are_neither_hidden_nor_deleted(void **state)
 {
     assert_int_equal(file_make_directories(in_state(".exclusive/db/mount/table"), 0700, 0700), 0);
     for (int i = 0; i < 2; i++) assert_true(replies(SHARING, "/VolumeDriver.Mount", "Err", "/db+local;"));
     assert_int_equal(host.mounts, 0);
-    assert_int_equal(access(in_state("db+local/mount/table"), F_OK), 0);
+    assert_int_equal(access(in_state("db+local/table"), F_OK), 0);
     assert_int_equal(file_remove_tree(in_state("db+local")), 0);
     attach("1");
 }
@@ -261,6 +273,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_refusal_leaves_the_mount_to_its_user, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_whoever_follows_a_link_must_see_the_mount, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_every_reported_path_is_sealed, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_path_refuses_without_seals, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_local_files_are_neither_hidden_nor_deleted, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_podman_keeps_its_mount_without_a_container, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_podman_gets_a_new_mount_once_the_volume_stays_free, set_up, tear_down),
