@@ -115,8 +115,7 @@ bool cache_withdraw(struct cache *c, struct kv_call *call);
 bool cache_is_leased(struct cache *c, uint64_t ino);
 /* Whether CACHE_WALK could save a GETATTR of the inode its round trip. */
 bool cache_has_passage(const struct cache *c, uint64_t ino);
-/* Whether the kernel may keep these attributes for CACHE_KERNEL_NS. Call it from the done() of a query, or
- * of a CREATE. */
+/* Whether the kernel may keep these attributes for CACHE_KERNEL_NS. Call it from the done() of a query. */
 bool cache_lend_attr(struct cache *c, const struct fs_attr *attr);
 /* Returns for how long the deletion of the inode's snapshot cannot complete. */
 uint64_t cache_vouched_ns(struct cache *c, uint64_t ino);

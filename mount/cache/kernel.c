@@ -220,11 +220,9 @@ enum kv_lease cache__kernel_needs(const struct cache *c, const struct entry *e)
 
 /* ---- replies ---- */
 
-/* The kernel checks the permissions of a file that it has just created, and would need a GETATTR for that. */
 void cache__deliver(struct cache *c, struct kv_call *call, const struct kv_reply *reply)
 {
-    const bool is_new = call->op.code == KV_CREATE && reply->status >= 0 && kv_created(&call->op, reply);
-    c->kernel.lendable = kv_is_change(call->op.code) && !is_new ? 0 : reply->attr.ino;
+    c->kernel.lendable = kv_is_change(call->op.code) ? 0 : reply->attr.ino;
     c->kernel.lendable_dir = call->op.code == KV_LOOKUP ? call->op.ino : 0;
     call->done(call, reply);
     cache_replied(c);

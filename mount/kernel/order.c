@@ -289,20 +289,7 @@ void mount__order_entry(struct request *r, const struct fs_attr *attr)
 bool mount__order_create(struct request *r, const struct fs_attr *attr)
 {
     const struct fuse_entry_param entry = mount__entry_of(r, attr);
-    mount__handle_of(r->req, &r->fi)->is_lent = entry.attr_timeout > 0;
     return mount__reply_create(r, &entry);
-}
-
-bool mount__order_awaits_creation(const struct mount *m, uint64_t id)
-{
-    const struct node *n = mount__node_find(m, id);
-    if (!n || !n->handles) return false;
-    list_for_each(link, &m->handles)
-    {
-        const struct handle *h = container_of(link, struct handle, link);
-        if (h->node == n && h->is_lent) return true;
-    }
-    return false;
 }
 
 void mount__order_absent(struct request *r)

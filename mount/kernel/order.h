@@ -45,9 +45,6 @@ void mount__order_lookup(struct request *r, void (*resume)(struct request *r));
 /* These reply at once. mount__order_create() returns false if nobody wants the handle any more. */
 void mount__order_entry(struct request *r, const struct fs_attr *attr);
 bool mount__order_create(struct request *r, const struct fs_attr *attr);
-/* For an inode that the kernel does not have. Returns whether it has yet to install a CREATE reply that lends the
- * attributes. It would do that even after a notification, so it must not get the inode in another way before. */
-bool mount__order_awaits_creation(const struct mount *m, uint64_t id);
 void mount__order_absent(struct request *r);
 /* For a listing. It records the reference and the name r->dentry[0] that the kernel gains from the entry. */
 struct fuse_entry_param mount__entry_of(const struct request *r, const struct fs_attr *a);

@@ -136,7 +136,6 @@ void mount__op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
     if (own && own->inspection.by_handle) return mount__answer_err(req, -ESTALE);
     bool itself = strcmp(name, ".") == 0;
     bool named = !itself && strcmp(name, "..") != 0;
-    if (itself && mount__order_awaits_creation(fuse_req_userdata(req), parent)) return mount__answer_err(req, -ESTALE);
     if (named && mount__refuse_lookup(req, parent, name)) return;
     struct request *r = mount__begin(req, itself ? KV_GETATTR : KV_LOOKUP, parent, finish_lookup);
     if (!r) return;

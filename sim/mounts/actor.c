@@ -152,7 +152,7 @@ static void on_done(struct kv_call *call, const struct kv_reply *reply)
             (unsigned long long)reply->attr.ino, reply->index ? "" : " (local)");
     if (event->epoch) memset(a->loans, 0, sizeof a->loans);
     end_change(t, reply->status >= 0);
-    if (code == KV_LOOKUP || code == KV_GETATTR || code == KV_CREATE) borrow(t, reply);
+    if (code == KV_LOOKUP || code == KV_GETATTR) borrow(t, reply);
     sim__learn(a, &call->op, reply);
     if (event->epoch) sim__after_local_change(a, code);
     schedule(t);

@@ -429,25 +429,6 @@ static void a_peek_does_not_wait_for_a_paused_writer(void **state)
     rig_stop(&r);
 }
 
-static void only_a_change_that_creates_a_file_lends_attributes(void **state)
-{
-    const struct kv_op create = {.code = KV_CREATE, .ino = FS_ROOT_INO, .name = slice_str("f"), .mode = S_IFREG};
-    struct rig r;
-    rig_start(&r, true, ROOMY);
-    rig_warm(&r.a, FS_ROOT_INO, ".");
-    rig_make(&r.a, FS_ROOT_INO, "first", S_IFREG);
-    r.a.keeps_attributes = true;
-    assert_int_equal(rig_call(&r.a, create), 0);
-    assert_true(r.a.attributes_lent);
-    const uint64_t ino = r.a.reply.attr.ino;
-    assert_int_equal(rig_call(&r.a, create), 0);
-    assert_true(r.a.took_ns == 0 && !r.a.attributes_lent);
-    assert_int_equal(rig_call(&r.a, (struct kv_op){0}), 0);
-    rig_append(&r.b, ino, "other");
-    assert_true(r.b.took_ns > CACHE_KERNEL_NS);
-    rig_stop(&r);
-}
-
 /* ---- holes that the mount makes ---- */
 
 static void change(struct party *p, uint64_t ino, struct kv_op op)
@@ -541,7 +522,6 @@ int main(void)
         cmocka_unit_test(a_write_under_a_tenure_fails_after_a_revocation),
         cmocka_unit_test(a_delayed_return_keeps_the_tenure),
         cmocka_unit_test(a_peek_does_not_wait_for_a_paused_writer),
-        cmocka_unit_test(only_a_change_that_creates_a_file_lends_attributes),
         cmocka_unit_test(own_holes_are_read_from_memory),
         cmocka_unit_test(a_cached_hole_hides_no_data),
     };

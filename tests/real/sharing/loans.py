@@ -193,19 +193,6 @@ class Requests(Quiet):
         self.populate("mkdir {1..100}; touch {1..100}/{1..10}")
         self.assert_requests(0.6 * 1000, "du", self.b)
 
-    def test_a_new_file_needs_no_getattr(self):
-        """Older kernels ask for the directory after each change. A mknod shows that, and opens nothing."""
-        def getattrs(make):
-            before = stats(self.b)["operations"]["getattr"]["count"]
-            for i in range(200):
-                make(self.b / f"{make.__name__}{i}")
-            return stats(self.b)["operations"]["getattr"]["count"] - before
-
-        self.use_own_mount("writeback")
-        if not DIRECT_MMAP:
-            self.skipTest("the attributes of an open file are not lent")
-        self.assertLess(getattrs(Path.touch), getattrs(os.mknod) + 100)
-
     def test_rm_borrows_no_file_names(self):
         self.populate("mkdir {1..20}; touch {1..20}/{1..20}")
         self.assertEqual(len(subprocess.check_output(["du", "-a", self.b]).splitlines()), 421)
