@@ -31,6 +31,7 @@
 #include "kv/server/data/any_node.h"
 #include "kv/server/watches/watch.h"
 #include "kv/store/entries/entries.h"
+#include "raft/stream.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -217,6 +218,8 @@ static void on_change(struct kv__conn *c, const struct kv__call *call, const str
     if (op->code != KV_SESSION_KEEP && answered_before(c, call, op->code, bytes)) return; /* a KEEP is for what the log does */
     bool reads_log = op->code == KV_CAS || op->code == KV_TXN || kv__entries_return_values(op);
     if (kv__entries_need_releases(s, op)) kv__orphans_ask(s);
+    /* With this change, a backup tells the followers that its pin is committed. It reads from them next. */
+    if (op->code == KV_RELEASE && s->store->local.pins.n) node_end_stream(s->node);
     int refusal = kv__space_admit(s, op, bytes.n);
     if (refusal && use_reserve(c, call, op)) return;
     if (refusal == -ENOSPC && kv__space_hand_over(s)) return kv__send_redirect(c, call->id);

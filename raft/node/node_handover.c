@@ -6,6 +6,7 @@
 #include "raft/handover.h"
 #include "raft/node/lone_writer.h"
 #include "raft/node/node_priv.h"
+#include "raft/stream.h"
 
 #define HAND_OVER_RETRY_NS (10 * NS_PER_S)
 #define HEIR_LAG_ENTRIES   64u
@@ -31,8 +32,7 @@ void node_transfer(struct node *n, uint64_t to)
     struct raft_event ev = {.kind = RAFT_EV_TRANSFER, .now = clock_now(n->clock), .peer = to};
     n->handover->ends_at = ev.now + n->cfg.election_ms * NS_PER_MS;
     node__step(n, &ev);
-    for (struct peer *p = n->peers; p < n->peers + n->npeers; p++)
-        if (p->up) node__thrift_release(p); /* No further entry will come, and the successor needs them all. */
+    node_end_stream(n); /* No further entry will come, and the successor needs them all. */
 }
 
 bool node_awaits_heir(struct node *n)

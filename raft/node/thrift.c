@@ -1,6 +1,7 @@
 /* thrift.c - see thrift.h. */
 #include "raft/core/thinning.h"
 #include "raft/node/node_priv.h"
+#include "raft/stream.h"
 
 #define ENTRY_BYTES_MAX ((uint64_t)32 * KIB)  /* Larger writes cost by their size, so collecting them saves little. */
 #define HELD_BYTES_MAX  ((uint64_t)128 * KIB) /* A link of 1 Gbit/s carries this in a millisecond. */
@@ -46,6 +47,15 @@ void node__thrift_release(struct peer *p)
     node__thrift_discard(p);
     if (held.n && !n->dead && n->role == RAFT_LEADER && held.term == n->term && held.index + held.n <= log_last(n->log))
         node__send_now(p, &held);
+}
+
+void node_end_stream(struct node *n)
+{
+    for (struct peer *p = n->peers; p < n->peers + n->npeers; p++) {
+        if (!p->up) continue;
+        node__thrift_release(p);
+        p->thrift->entry_at = 0;
+    }
 }
 
 void node__thrift_heard(struct peer *p, const struct raft_msg *m)

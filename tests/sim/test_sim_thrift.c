@@ -258,6 +258,21 @@ static void reads_beside_the_batched_follower_are_current(void **state)
     rig_stop(&s.rig);
 }
 
+/* The changes are those of backup__tree_open(). A follower serves the backup only once it has applied the pin. */
+static void the_batched_follower_learns_of_a_backup_at_once(void **state)
+{
+    struct scene s;
+    start_stream(&s);
+    assert_int_equal(rig_call(&s.rig.kv, (struct kv_op){.code = KV_SNAPSHOT_PREPARE}), 0);
+    assert_int_equal(rig_call(&s.rig.kv, (struct kv_op){.code = KV_SNAPSHOT_OPEN}), 0);
+    const uint64_t pinned = s.rig.kv.reply.index;
+    assert_true(status_of(&s, s.far).raft.persisted < pinned);
+    assert_int_equal(rig_call(&s.rig.kv, (struct kv_op){.code = KV_RELEASE}), 0);
+    sim_sleep(s.cluster, 1);
+    assert_in_range(status_of(&s, s.far).raft.applied, pinned, UINT32_MAX);
+    rig_stop(&s.rig);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -272,6 +287,7 @@ int main(void)
         cmocka_unit_test(every_put_survives_the_loss_of_any_node),
         cmocka_unit_test(a_transfer_does_not_wait_for_a_batch),
         cmocka_unit_test(reads_beside_the_batched_follower_are_current),
+        cmocka_unit_test(the_batched_follower_learns_of_a_backup_at_once),
     };
     cmocka_set_test_filter(getenv("QFS_ONLY"));
     return cmocka_run_group_tests(tests, NULL, NULL);

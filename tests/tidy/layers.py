@@ -65,7 +65,7 @@ PUBLIC = ("admin/backup/undelete/choice.h admin/backup/undelete/mounted.h admin/
           "kv/space/safety.h kv/space/shortage.h kv/status.h mount/activity.h mount/lock_lease.h "
           "mount/exclusive.h mount/slow_links.h "
           "mount/ops/ops_quota.h mount/proc_status.h mount/restart.h mr/settings.h mr/text.h mr/tls.h "
-          "raft/handover.h raft/links.h "
+          "raft/handover.h raft/links.h raft/stream.h "
           "raft/links/penalty.h raft/log/damage/rescue.h raft/log/hot/hot.h raft/log/space/circulation.h "
           "raft/log/space/grouping.h raft/log/space/margin.h raft/log/stores/store_change.h raft/reread.h "
           "raft/log/segment_size.h raft/stripe.h raft/trial.h")

@@ -9,6 +9,7 @@
 #include "raft/handover.h"
 #include "raft/links.h"
 #include "raft/reread.h"
+#include "raft/stream.h"
 #include "raft/trial.h"
 
 struct fake_cluster *fake_cluster;
@@ -337,6 +338,7 @@ bool node_majority_has_room(const struct node *n) { return node_room(n) > 0; }
 bool node_hand_over(struct node *n) { return false; }
 bool node_awaits_heir(struct node *n) { return false; }
 uint64_t node_note_writer(struct node *n, const char *origin) { return 0; }
+void node_end_stream(struct node *n) {}
 void node_follow_writer(struct node *n) {}
 void node_pin(struct node *n, bool pinned) {}
 bool node_is_pinned(const struct node *n) { return false; }
