@@ -38,6 +38,13 @@ static struct reference parse_reference(const json_t *content)
     return driver_name_is_valid(r.volume) && r.snapshot[0] ? r : (struct reference){.snapshot = ""};
 }
 
+/* A later snapshot of the same name has other data. A tool may have rounded the content's time. */
+static bool is_same_snapshot(const json_t *content, const json_t *record)
+{
+    const json_int_t known = json_integer_value(object_get(content, "status creationTime"));
+    return known <= 0 || llabs(json_integer_value(object_get(record, "Time")) - known) < (json_int_t)NS_PER_MS;
+}
+
 static struct reference resolve(const struct claims_state *state, const json_t *content)
 {
     struct reference r = parse_reference(content);
@@ -47,6 +54,7 @@ static struct reference resolve(const struct claims_state *state, const json_t *
     {
         const json_t *record = json_object_get(object_get(volume, "Snapshots"), r.snapshot);
         if (!record || !r.volume[0] || !driver_path_names(r.volume, name)) continue;
+        if (!is_same_snapshot(content, record)) continue;
         r.holder = name;
         r.record = record;
     }

@@ -531,6 +531,18 @@ static void test_a_lost_snapshot_says_so(void **state)
     expect_rest();
 }
 
+static void test_a_later_snapshot_does_not_replace_a_lost_one(void **state)
+{
+    json_t *content = add_content("'snapshotHandle': 'pvc-a/s'");
+    SURVEY(SAVED);
+    json_object_set(content, "status", object_get(expect_step(CLAIMS_PATCH_CONTENT), "status"));
+    SURVEY("{'pvc-a': {'Label': 'bound apps/db', 'Snapshots': {'s': {'Time': 5000000000, 'Bytes': 9}}}}");
+    assert_true(json_is_false(object_get(expect_step(CLAIMS_PATCH_CONTENT), "status readyToUse")));
+    set(content, "metadata", "deletionTimestamp", "now");
+    set(content, "metadata annotations", "snapshot.storage.kubernetes.io/volumesnapshot-being-deleted", "yes");
+    assert_true(json_equal(object_get(expect_step(CLAIMS_PATCH_CONTENT), "metadata finalizers"), add("[]")));
+}
+
 static void test_a_missing_source_gives_no_volume(void **state)
 {
     SURVEY(SAVED);
@@ -629,6 +641,7 @@ int main(void)
         cmocka_unit_test_teardown(test_a_populator_serves_its_claim, reset),
         cmocka_unit_test_teardown(test_the_life_of_a_snapshot, reset),
         cmocka_unit_test_teardown(test_a_lost_snapshot_says_so, reset),
+        cmocka_unit_test_teardown(test_a_later_snapshot_does_not_replace_a_lost_one, reset),
         cmocka_unit_test_teardown(test_a_missing_source_gives_no_volume, reset),
         cmocka_unit_test_teardown(test_the_life_of_a_clone, reset),
         cmocka_unit_test(test_the_share_of_a_member),
