@@ -153,7 +153,8 @@ class Types(Case):
             for how in "--by v", "--by v --compute sum:w", "--columns v --reduce count", "--columns v,w --reduce sum":
                 self.gives(table, job + how, f"0 {2 * times}|1200.5 {times}|5 {3 * times}")
             self.gives(table, job + "--by v --reduce uniq", "0 1|1200.5 1|5 1")
-            self.gives(table, job + "--columns v,w --key-fields 2 --reduce count", f"0 1 {2 * times}|1200.5 1 {times}|5 1 {3 * times}")
+            self.gives(table, job + "--columns v,w --key-fields 2 --reduce count",
+                       f"0 1 {2 * times}|1200.5 1 {times}|5 1 {3 * times}")
             self.gives(table, job + "--compute distinct:v", "3")
             self.gives(table, job + "--sort-key v --set unique=1", '-0.0,1|5,1|"1,200.50",1')
             self.gives(table, job + "--where w=1 --then --columns v --reduce count --then --compute count", "3")
