@@ -203,12 +203,13 @@ static void remove_directory(const struct own_mount *m)
 
 /* ---- containers ---- */
 
-/* Other namespaces have copies of the mount itself, also below a directory such as /host. */
+/* Other namespaces have copies of the mount itself, under another path if a container has a directory above it. */
 static bool has_bind_mount(pid_t process, dev_t device, const char *point)
 {
+    const char *tail = strstr(point, "/" DIRECTORY "/");
     struct mounts table = mounts_read(process);
     bool found = false;
-    for (size_t i = 0; i < table.n; i++) found |= table.v[i].device == device && !strstr(table.v[i].point, point);
+    for (size_t i = 0; i < table.n; i++) found |= table.v[i].device == device && !strstr(table.v[i].point, tail);
     mounts_free(&table);
     return found;
 }

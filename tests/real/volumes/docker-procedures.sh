@@ -40,6 +40,13 @@ has db first
 docker start db
 expect 0 '^one$' docker exec db cat /dbdata/sub/table
 
+say "a container that has a directory above the mounts does not keep the volume"
+docker run --detach --network none --name monitor --volume "$WORK:/host:ro" box sleep 9999
+docker stop db
+touch "$path/sub/table"
+docker start db
+docker rm --force monitor
+
 say "backup and restore with --volumes-from"
 run --volumes-from db --volume "$WORK/backup:/backup" box tar cf /backup/backup.tar /dbdata
 store restored
