@@ -22,7 +22,8 @@ quorumfs-containers - provide volumes to Docker, Podman and Kubernetes
 	A file that you write to a path that the plugin reports never ends up on the local disk. To ensure that, the plugin
 	sets the attribute *i* of *chattr*(1) on the mount point above _DIR_, and on some directories below *--state*. Files
 	that it finds at the mount point of an exclusive volume move to _NAME_+local in the state directory. This host cannot
-	mount that volume until you have taken them away.
+	mount that volume until you have taken them away. If the mount above _DIR_ hides a local directory on the path to a
+	volume, the plugin appends +local to its name.
 
 	Podman keeps an exclusive volume mounted until it unmounts it. If that mount ends, the plugin replaces it once
 	the volume is free.

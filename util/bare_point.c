@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <libgen.h>
 #include <linux/fs.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/ioctl.h>
 #include <sys/mount.h>
@@ -51,6 +52,16 @@ int bare_point_seal(const char *point, bool on)
     return err;
 }
 
+static bool is_sealed(const char *point)
+{
+    int flags = 0;
+    const int fd = open_local(point);
+    if (fd < 0) return false;
+    const bool found = ioctl(fd, FS_IOC_GETFLAGS, &flags) == 0 && (flags & FS_IMMUTABLE_FL);
+    close(fd);
+    return found;
+}
+
 bool bare_point_has_files(const char *point)
 {
     const int fd = open_local(point);
@@ -59,6 +70,39 @@ bool bare_point_has_files(const char *point)
     const bool found = listing_next(&files);
     close(fd);
     return found;
+}
+
+int bare_point_set_aside(const char *point, const char *entry, char renamed[NAME_MAX + 1])
+{
+    const int fd = open_local(point);
+    if (fd < 0) return fd;
+    int err = faccessat(fd, entry, F_OK, AT_SYMLINK_NOFOLLOW) == 0 ? -EEXIST : -errno;
+    if (err == -EEXIST) {
+        bare_point_seal(point, false);
+        for (int n = snprintf(renamed, NAME_MAX + 1, "%s", entry); err == -EEXIST;) {
+            n += snprintf(renamed + n, (size_t)(NAME_MAX + 1 - n), "+local");
+            err = n > NAME_MAX ? -ENAMETOOLONG : renameat2(fd, entry, fd, renamed, RENAME_NOREPLACE) ? -errno : 0;
+        }
+        bare_point_seal(point, true);
+    }
+    close(fd);
+    return err;
+}
+
+void bare_point_plug(const char *point)
+{
+    if (bare_point_top(point) != TOP_OTHER || !is_sealed(point) || bare_point_seal(point, false)) return;
+    if (rmdir(point) == 0)
+        mknod(point, S_IFREG | 0600, 0);
+    else
+        bare_point_seal(point, true);
+}
+
+void bare_point_unplug(const char *point)
+{
+    struct stat st;
+    if (bare_point_top(point) != TOP_OTHER || lstat(point, &st) != 0 || !S_ISREG(st.st_mode) || st.st_size) return;
+    if (unlink(point) == 0 && mkdir(point, 0755) == 0) bare_point_seal(point, true);
 }
 
 enum bare_point_top bare_point_top(const char *point)

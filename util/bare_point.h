@@ -5,11 +5,19 @@
 #ifndef QFS_UTIL_BARE_POINT_H
 #define QFS_UTIL_BARE_POINT_H
 
+#include <limits.h>
 #include <stdbool.h>
 
-/* These two reach the local directory also while something is mounted on it. */
+/* These three reach the local directory also while something is mounted on it. */
 int bare_point_seal(const char *point, bool on);
 bool bare_point_has_files(const char *point);
+/* Appends "+local" to the name of an entry until that name is free, and leaves the point sealed. */
+int bare_point_set_aside(const char *point, const char *entry, char renamed[NAME_MAX + 1]);
+
+/* Replaces a sealed, empty point by an empty file, which refuses writes too, but can be deleted. */
+void bare_point_plug(const char *point);
+/* Undoes that. */
+void bare_point_unplug(const char *point);
 
 enum bare_point_top { TOP_OTHER, TOP_COVER, TOP_QUORUMFS };
 

@@ -16,6 +16,7 @@
 #include "admin/setup/up.h"
 #include "mount/mount.h"
 #include "admin/client/words.h"
+#include "util/bare_point.h"
 #include "util/listing.h"
 #include "util/text.h"
 
@@ -208,6 +209,7 @@ int down_run(const struct down_args *a)
     if (!code) code = up_stop_mounts(cluster.dir, a->wait_ms, a->force, UP_UNSENT_REMEDY);
     if (!code) {
         code = remove_dead_mount(cluster.dir);
+        bare_point_plug(machine_path(cluster.dir, "mnt").text); /* The volume plugin may have sealed it. */
         if (up_stop_http(cluster.dir)) code = EXIT_FAILED;
         if (stop_nodes(&cluster)) code = EXIT_FAILED;
         if (report_losses(cluster.dir)) code = EXIT_FAILED;

@@ -18,6 +18,7 @@
 #include "base/format.h"
 #include "admin/client/files.h"
 #include "admin/setup/starter.h"
+#include "util/bare_point.h"
 #include "util/file.h"
 #include "admin/client/words.h"
 #include "util/text.h"
@@ -110,6 +111,7 @@ static int prepare(struct up_args *a, char *dir, int *lock, struct cluster *clus
         char path[4200];
         snprintf(path, sizeof path, "%s/%s", dir, subs[i]);
         if (mount_is_at(path)) continue;
+        bare_point_unplug(path);
         code = make_dir(path);
         if (code) return code;
     }

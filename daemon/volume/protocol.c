@@ -43,12 +43,28 @@ static void remember(const struct protocol *p, const char *name, bool exists)
     free(path);
 }
 
-/* `init` and `join` seal their mount point, but the cluster may have been mounted by hand. */
-static void seal_host_mount(struct protocol *p)
+/* A seal does not protect the directories that the mount point already has. */
+static void set_aside(const char *point, const char *entry)
+{
+    char renamed[NAME_MAX + 1];
+    const int err = bare_point_set_aside(point, entry, renamed);
+    if (!err)
+        notice("warning: the local %s/%s is now %s/%s, because it would receive files for volumes while the cluster "
+               "is not mounted",
+               point, entry, point, renamed);
+    else if (err != -ENOENT)
+        notice("warning: cannot set aside a local %s/%s: %s", point, entry, err_text(err));
+}
+
+/* `init` and `join` seal their mount point, but the cluster may have been mounted by hand. `name` may be NULL. */
+static void seal_host_mount(struct protocol *p, const char *name)
 {
     struct mount_entry mount;
     char rest[PATH_MAX];
-    if (p->has_sealed || !mount_table_locate(p->driver.directory, &mount, rest)) return;
+    if (!mount_table_locate(p->driver.directory, &mount, rest)) return;
+    if (!rest[0] && name) set_aside(mount.point, name);
+    if (p->has_sealed) return;
+    if (rest[0]) set_aside(mount.point, strsep(&(char *){rest + 1}, "/"));
     p->has_sealed = true;
     own_mounts_seal(mount.point);
     if (bare_point_has_files(mount.point))
@@ -60,10 +76,10 @@ static struct attempt ask(struct protocol *p, enum driver_verb verb, const json_
 {
     struct attempt result = attempt_call(&p->driver, verb, request, timeout_ms);
     if (result.outcome != DRIVER_DONE && result.outcome != DRIVER_ABSENT) return result;
-    seal_host_mount(p);
     p->reached_by_plugin = true;
     p->reached_by_engine = true;
     const bool exists = result.outcome == DRIVER_DONE && verb != DRIVER_REMOVE;
+    seal_host_mount(p, exists ? name : NULL);
     if (name) remember(p, name, exists);
     if (name && !exists) own_mounts_detach(p->state, name, NULL);
     return result;
@@ -279,7 +295,7 @@ void protocol_start(struct protocol *p)
 {
     char *path = links_path(p);
     slow_links_unmount(path);
-    seal_host_mount(p);
+    seal_host_mount(p, NULL);
     own_mounts_start(p->state);
     if (access(path, F_OK) == 0) serve_links(p, path);
     free(path);

@@ -96,6 +96,7 @@ int __wrap_bare_point_seal(const char *point, bool on)
 bool __wrap_mount_table_locate(const char *path, struct mount_entry *out, char rest[PATH_MAX])
 {
     *out = (struct mount_entry){.point = HOST_POINT};
+    rest[0] = '\0';
     return true;
 }
 
