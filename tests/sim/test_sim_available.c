@@ -741,7 +741,9 @@ static void deletions_end_the_shortage_of_a_member(uint64_t seed)
     unsigned files = 0;
     begin_layout(seed, __func__, PLAIN_DISKS, KV_COPIES_AUTO);
     for (unsigned i = 0; i < SERVERS; i++) sim_disk_capacity(w.c->servers[i].disk, 3ULL * DISK_BYTES);
-    while (files % 8 || df()) fill_by(create(name_of(files++)), PHOTO_BYTES, PHOTO_BYTES);
+    while (files % 8 || df() > 2 * m.noise) fill_by(create(name_of(files++)), PHOTO_BYTES, PHOTO_BYTES);
+    /* The last files wait for the members' reports, without which df is exact only to m.noise. */
+    for (; df(); sim_sleep(w.c, 500)) fill_by(create(name_of(files++)), PHOTO_BYTES, PHOTO_BYTES);
     sim_sleep(w.c, 3000);
     REQUIRE(shortage_of(node_own_report(m.weak->node), LARGE_SEGMENT, 0).level == SHORTAGE_LOW);
     for (unsigned file = 0; file < files; file += 9) run(on_name(KV_UNLINK, name_of(file)));
