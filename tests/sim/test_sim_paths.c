@@ -237,6 +237,8 @@ static void a_quiet_directory_is_soon_leased_again(void **state)
     prepare();
     for (unsigned i = 0; i < 4; i++) fill(&rig.kv);
     sim_sleep(rig.cluster, 300);
+    /* A mount learns the leader's time, and thus the age of the last change, only from news about its leases. */
+    rig_put(&rig.kv, "d/sub/news", "text");
     assert_true(cache_has_passage(rig.b.cache, dir));
     for (unsigned calls = 0; cache_has_passage(rig.b.cache, dir); calls++) {
         assert_true(calls < 60);
