@@ -1125,7 +1125,7 @@ static void dead_data_is_used_before_snapshots(uint64_t seed)
     sim_sleep(w.c, 5000);
     for (unsigned i = 0; i < SERVERS; i++) sim_disk_slow(w.c->servers[i].disk, 700);
     run(on_name(KV_UNLINK, "large"));
-    uint64_t longest_ms = fill(create("next"), FILE_BYTES);
+    uint64_t longest_ms = fill(create("next"), 3ULL * FILE_BYTES);
     REQUIRE(fs_snapshot_totals(leader_fs()).retained == 2ULL * FILE_BYTES);
     assert_in_range(longest_ms, 500, PATIENCE_MS);
     end();
@@ -1306,6 +1306,7 @@ static void fast_deletions_show_at_once(uint64_t seed)
     unsigned files = 0;
     begin(seed, __func__, copies_for(seed));
     while (df() > 2ULL * FILE_BYTES) fill(create(name_of(files++)), FILE_BYTES);
+    sim_sleep(w.c, 3000); /* A full leader may have handed over, and the other mount must find its successor. */
     for (unsigned file = 0; file < files; file++) {
         df();
         run(on_name(KV_UNLINK, name_of(file)));
