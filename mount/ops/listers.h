@@ -2,7 +2,8 @@
  * mount/.
  *
  * Only they get attributes with a listing. For plain ls and find -name, the leases and kernel inodes would be wasted.
- * rm -r gets none either, because the removal of a lent name costs more requests than its lookup (loans.h). */
+ * With write-back, rm -r gets none either, because the removal of a lent name costs more requests than its lookup
+ * (loans.h). In the default mode, every removal causes those requests. */
 #ifndef QFS_MOUNT_OPS_LISTERS_H
 #define QFS_MOUNT_OPS_LISTERS_H
 

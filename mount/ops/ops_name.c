@@ -292,7 +292,7 @@ void mount__op_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
     r->call.op.name = slice_str(name);
     r->call.op.flags = HELD;
     mount__dentry_key(&r->dentry[0], parent, name);
-    listers__removed_file(&r->m->listers, fuse_req_ctx(req)->pid);
+    if (r->m->cache_config.writeback) listers__removed_file(&r->m->listers, fuse_req_ctx(req)->pid);
     send_removal(r);
 }
 

@@ -2,7 +2,7 @@
 # limit: 300
 # writeback: long
 # alone: yes
-# ls -l makes at most 1.3 FUSE requests for each file, and du 0.6. rm -r borrows no names of files.
+# ls -l makes at most 1.3 FUSE requests for each file, and du 0.6. rm -r borrows names only in the default mode.
 # shellcheck source=tests/real/lib/lib.sh
 . "$TOP/tests/real/lib/lib.sh"
 # shellcheck source=tests/real/lib/sharing.sh

@@ -193,13 +193,21 @@ class Requests(Quiet):
         self.populate("mkdir {1..100}; touch {1..100}/{1..10}")
         self.assert_requests(0.6 * 1000, "du", self.b)
 
-    def test_rm_borrows_no_file_names(self):
-        self.populate("mkdir {1..20}; touch {1..20}/{1..20}")
+    def growth_during_rm(self, figure):
+        subprocess.check_call(["bash", "-ec", "mkdir {1..20}; touch {1..20}/{1..20}; sync ."], cwd=self.b)
         self.assertEqual(len(subprocess.check_output(["du", "-a", self.b]).splitlines()), 421)
         time.sleep(1.2)     # The directories become quiet.
-        before = stats(self.b)["lent_names"]
+        before = figure(stats(self.b))
         subprocess.check_call("rm -r *", shell=True, cwd=self.b)
-        self.assertLess(stats(self.b)["lent_names"] - before, 200)
+        return figure(stats(self.b)) - before
+
+    def test_rm_with_write_back_borrows_no_file_names(self):
+        self.use_own_mount("writeback")
+        self.assertLess(self.growth_during_rm(lambda s: s["lent_names"]), 200)
+
+    def test_rm_by_default_looks_up_few_names(self):
+        self.use_own_mount("rw")
+        self.assertLess(self.growth_during_rm(lambda s: s["operations"]["lookup"]["count"]), 200)
 
     def test_plain_ls_leases_no_files(self):
         self.populate("touch {1..300}")
