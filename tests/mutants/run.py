@@ -28,7 +28,7 @@ COPIED = [n for n in sorted(os.listdir(TOP)) if not n.startswith((".", "build"))
 
 # What says that a check, an assertion or a checker spoke, and what it said.
 SPOKE = [r"^--- FAILED at .*", r"check failed.*", r"^VIOLATION.*", r"^seed \d+ at \d+ us: .*", r"^\[  ERROR   \] --- .*",
-         r"^Could not run test: .*", r"AssertionError.*"]
+         r"^Could not run test: .*", r"AssertionError.*", r"FAILED: expected .*"]
 
 
 def sync_file(source, target):
