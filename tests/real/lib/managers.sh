@@ -46,7 +46,7 @@ within_machine() {
 # start_manager N
 start_manager() {
     printf '#!/bin/sh\nexec /usr/bin/systemctl --user "$@"\n' | install -D /dev/stdin bin/systemctl
-    on "$1" "mount -t tmpfs -o mode=755 tmpfs /srv; mount -t tmpfs -o mode=755 tmpfs /etc/systemd; mkdir /etc/systemd/system
+    on "$1" "mount -t ${SRV_TYPE:-tmpfs} -o mode=755 none /srv; mount -t tmpfs -o mode=755 tmpfs /etc/systemd; mkdir /etc/systemd/system
         ln -s system /etc/systemd/user"
     in_background "$1" "systemd$1" "for group in ${groups[*]}; do mkdir \$group/$1; echo \$\$ >\$group/$1/cgroup.procs; done
         echo \$\$ >$WORK/manager$1

@@ -16,7 +16,8 @@ install_units "$TOP/packaging"
 for name in db other early; do printf '%s\n' '[Service]' 'ExecStart=sleep infinity' >units/$name.service; done
 printf '%s\n' '[Socket]' ListenStream=7001 Accept=yes >units/echo.socket
 printf '%s\n' '[Service]' "ExecStart=sh -c 'exec cat >&0'" StandardInput=socket >units/echo@.service
-for n in 1 2; do start_manager $n; done
+SRV_TYPE=ramfs start_manager 1 # The guard of a mount point needs no immutable flag.
+start_manager 2
 # cp ends with the script /run/after-copy, and systemctl has similar hooks.
 printf '%s\n' '#!/bin/sh' '/bin/cp "$@" && if [ -e /run/after-copy ]; then . /run/after-copy; fi' | install /dev/stdin bin/cp
 install /dev/stdin bin/systemctl <<'S'
