@@ -25,6 +25,9 @@ quorumfs-containers - provide volumes to Docker, Podman and Kubernetes
 	mount that volume until you have taken them away. If the mount above _DIR_ hides a local directory on the path to a
 	volume, the plugin appends +local to its name.
 
+	Where that attribute is not available, the plugin puts an empty file below the mount, and keeps its own mount points
+	in a tmpfs. If it cannot guard a path, as when it runs without root, it refuses to mount volumes.
+
 	Podman keeps an exclusive volume mounted until it unmounts it. If that mount ends, the plugin replaces it once
 	the volume is free.
 

@@ -55,15 +55,6 @@ hangs() { { LC_ALL=C timeout "$@" >/dev/null || [ $? != 124 ] || echo timed out;
 # The root of a mount may answer without the cluster, but the list of snapshots does not.
 lacks_cluster() { hangs "${2:-3}" ls "$1/.snapshots/"; }
 
-# The volume plugin leaves immutable directories. On one that is still mounted, chattr would change the volume.
-unseal_plugin_state() {
-    state=$(readlink -m /var/lib/quorumfs-volume-plugin)
-    for directory in "$state/.pending" "$state/.exclusive" "$state"/.exclusive/*/; do
-        case $directory in */) directory=${directory}mount ;; esac
-        findmnt --list --noheadings --output TARGET | grep -qFx "$directory" || chattr -i "$directory" 2>/dev/null || true
-    done
-}
-
 # report_old_processes PROGRAM ADVICE
 report_old_processes() {
     for link in $(find /proc/[0-9]*/exe -maxdepth 0 -lname "$(readlink -f "$1")* (deleted)" 2>/dev/null || true); do

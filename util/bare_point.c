@@ -10,6 +10,7 @@
 #include <sys/ioctl.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "base/format.h"
@@ -43,11 +44,13 @@ static int open_local(const char *point)
 int bare_point_seal(const char *point, bool on)
 {
     int flags = 0;
+    struct statvfs filesystem;
     const int fd = open_local(point);
     if (fd < 0) return fd;
     int err = ioctl(fd, FS_IOC_GETFLAGS, &flags) ? -errno : 0;
     int wanted = on ? flags | FS_IMMUTABLE_FL : flags & ~FS_IMMUTABLE_FL;
     if (!err && wanted != flags) err = ioctl(fd, FS_IOC_SETFLAGS, &wanted) ? -errno : on ? file_sync(fd) : 0;
+    if (err && on && fstatvfs(fd, &filesystem) == 0 && (filesystem.f_flag & ST_RDONLY)) err = 0;
     close(fd);
     return err;
 }
@@ -62,12 +65,36 @@ static bool is_sealed(const char *point)
     return found;
 }
 
+/* A block has no permissions, which tells it from a user's empty file. */
+static bool is_block(const struct stat *st) { return st->st_mode == S_IFREG && st->st_size == 0; }
+
+int bare_point_try_seal(const char *point)
+{
+    if (is_sealed(point)) return 0;
+    const int err = bare_point_seal(point, true);
+    bare_point_seal(point, false);
+    return err;
+}
+
+int bare_point_block(const char *point, const char *entry)
+{
+    struct stat st;
+    const int fd = open_local(point);
+    if (fd < 0) return fd;
+    int err = mknodat(fd, entry, S_IFREG, 0) ? -errno : file_sync(fd);
+    if (err == -EEXIST && fstatat(fd, entry, &st, AT_SYMLINK_NOFOLLOW) == 0 && is_block(&st)) err = 0;
+    close(fd);
+    return err;
+}
+
 bool bare_point_has_files(const char *point)
 {
     const int fd = open_local(point);
     if (fd < 0) return false;
     LISTING_AT(files, fd, ".", 0);
-    const bool found = listing_next(&files);
+    bool found = false;
+    for (struct stat st; !found && listing_next(&files);)
+        found = fstatat(fd, files.name, &st, AT_SYMLINK_NOFOLLOW) != 0 || !is_block(&st);
     close(fd);
     return found;
 }

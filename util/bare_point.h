@@ -1,15 +1,24 @@
 /* bare_point.h - keeps even root from writing to the local disk at a mount point whose filesystem is missing.
  *
- * A seal is the directory's immutable flag, which outlasts a reboot. A cover is an empty filesystem, which also hides
- * the directory's files, and needs no such flag. Paths have no symbolic links. An int is 0 or a negative errno. */
+ * A seal is the directory's immutable flag, which outlasts a reboot. A directory on a read-only mount counts as sealed.
+ * The other two means need no such flag. A block is an empty file in the directory, which guards only the paths that
+ * lead through its name. A cover is an empty filesystem, which also hides the directory's files, but ends with a
+ * reboot.
+ *
+ * Paths have no symbolic links. An int is 0 or a negative errno. */
 #ifndef QFS_UTIL_BARE_POINT_H
 #define QFS_UTIL_BARE_POINT_H
 
 #include <limits.h>
 #include <stdbool.h>
 
-/* These three reach the local directory also while something is mounted on it. */
+/* These reach the local directory also while something is mounted on it. */
 int bare_point_seal(const char *point, bool on);
+/* Finds out whether a seal is possible, and changes nothing. */
+int bare_point_try_seal(const char *point);
+/* Fails with -EEXIST if something else has that name. */
+int bare_point_block(const char *point, const char *entry);
+/* Blocks do not count. */
 bool bare_point_has_files(const char *point);
 /* Appends "+local" to the name of an entry until that name is free, and leaves the point sealed. */
 int bare_point_set_aside(const char *point, const char *entry, char renamed[NAME_MAX + 1]);

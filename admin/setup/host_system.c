@@ -264,22 +264,24 @@ static int check_mount(const struct machine *m)
     if (!code && has_entry(text, m->mount))
         code = fail(EXIT_FAILED, FSTAB " already has an entry for %s; choose another --mount", m->mount);
     free(text);
-    return code;
+    const int err = code ? 0 : bare_point_try_seal(m->mount);
+    if (!err) return code;
+    return fail(EXIT_FAILED,
+                "cannot make %s immutable (%s), so programs could write to the local disk while it is not mounted; "
+                "choose a --mount that accepts `chattr +i` or is inside a read-only mount, or use --no-mount",
+                m->mount, err_text(err));
 }
 
-static int set_immutable(const char *point, bool on)
-{
-    char *real = mount_point(point);
-    const int err = real ? bare_point_seal(real, on) : -errno;
-    free(real);
-    return err;
-}
-
+/* check_mount() has tried the seal, except on a machine that an earlier release has set up. Refusing to mount there
+ * would leave the directory bare. */
 static int protect(const char *point)
 {
-    int code = files_make_directory(point, 0755);
-    int err = code ? 0 : set_immutable(point, true);
-    if (!err) return code;
+    const int code = files_make_directory(point, 0755);
+    if (code) return code;
+    char *real = mount_point(point);
+    const int err = real ? bare_point_seal(real, true) : -errno;
+    free(real);
+    if (!err) return EXIT_OK;
     chmod(point, 0555);
     return fail(EXIT_OK, "warning: cannot make %s immutable (%s), so root can write to it while it is not mounted",
                 point, err_text(err));
@@ -342,12 +344,11 @@ static int unmount(const struct machine *m, bool force)
     return code;
 }
 
+/* The mount point keeps its seal, because programs and container engines remember paths below it. */
 static int remove_mount(const struct machine *m)
 {
     int code = write_block(FSTAB, NULL);
-    if (!code) code = systemd_control("daemon-reload", NULL);
-    if (!code && !m->no_mount) set_immutable(m->mount, false);
-    return code;
+    return code ? code : systemd_control("daemon-reload", NULL);
 }
 
 /* Leaves nothing that starts at boot, or that fails without the package. */
@@ -406,8 +407,8 @@ static void warn_of_own_entries(void)
     free(text);
 }
 
-/* Saving the machine keeps the edits of node.conf that a purge would lose. The mount point is removed, so that no
- * program writes to the local disk in its place. */
+/* Saving the machine keeps the edits of node.conf that a purge would lose. A mount point without a seal is removed, so
+ * that no program writes to the local disk in its place. */
 static int suspend(struct machine *m, bool force)
 {
     if (kept_pages_check_machine(m->dir, force)) return EXIT_FAILED;

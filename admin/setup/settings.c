@@ -14,6 +14,7 @@
 #include "admin/setup/readdress.h"
 #include "admin/setup/stores.h"
 #include "admin/setup/unmount.h"
+#include "util/bare_point.h"
 #include "util/path.h"
 
 #define HTTP_OFF "off"
@@ -67,11 +68,11 @@ static int choose_mount(struct setup *s, struct machine *m)
     struct machine_path wanted = machine_path(m->dir, "mnt");
     if (given) snprintf(wanted.text, sizeof wanted.text, "%s", given);
     int code = check_path(s->request.command, wanted.text);
+    if (!code && !given && !mount_is_at(wanted.text)) bare_point_unplug(wanted.text); /* after `leave` */
     if (!code && !mount_is_at(wanted.text)) code = settings_make_directory(s, wanted.text, 0755);
     char *point = code ? NULL : mount_point(wanted.text);
     if (!point) return code ? code : fail(EXIT_FAILED, "cannot mount at %s: %s", wanted.text, err_text(-errno));
-    if (mount_is_at(point) || !data_is_empty(point) || access(machine_path(point, "lost+found").text, F_OK) == 0 ||
-        strcmp(point, m->dir) == 0)
+    if (mount_is_at(point) || access(point, R_OK) != 0 || bare_point_has_files(point) || strcmp(point, m->dir) == 0)
         code =
             fail(EXIT_FAILED, "%s is not an empty directory with nothing mounted on it; choose another --mount", point);
     snprintf(m->mount, sizeof m->mount, "%s", given ? point : "");

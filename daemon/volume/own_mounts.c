@@ -25,9 +25,10 @@
 #include "util/subprocess.h"
 
 #define DIRECTORY     ".exclusive" /* No volume has this name. */
-#define IDLE_SWEEPS   5            /* outlast the start of the next container */
-#define UNSEEN_SWEEPS 20           /* outlast the start of a container with several volumes */
-#define FREE_SWEEPS   3            /* outlast the restart of a container on another host */
+#define MEMORY        ".memory"
+#define IDLE_SWEEPS   5  /* outlast the start of the next container */
+#define UNSEEN_SWEEPS 20 /* outlast the start of a container with several volumes */
+#define FREE_SWEEPS   3  /* outlast the restart of a container on another host */
 #define ASK_MS        3000U
 #define EXIT_MS       3000U /* Podman waits 5 s for a reply. */
 #define GLANCE_MS     10U
@@ -37,6 +38,7 @@
 struct own_mount {
     int fd;
     const char *name;
+    bool is_in_memory;
     char state[PATH_MAX], directory[PATH_MAX], point[PATH_MAX], users[PATH_MAX], volume[PATH_MAX], pid[PATH_MAX];
     char idle[PATH_MAX], unseen[PATH_MAX], free[PATH_MAX];
 };
@@ -46,6 +48,19 @@ static const char *path_of(const char *state, const char *name, const char *entr
 {
     if (snprintf(out, PATH_MAX, "%s/" DIRECTORY "/%s/%s", state, name, entry) >= PATH_MAX) out[0] = '\0';
     return out;
+}
+
+static const char *memory_of(const char *state, char out[PATH_MAX])
+{
+    if (snprintf(out, PATH_MAX, "%s/" MEMORY, state) >= PATH_MAX) out[0] = '\0';
+    return out;
+}
+
+/* Returns the directory whose DIRECTORY really contains that of the volume. */
+static const char *home_of(const char *state, const char *name, char out[PATH_MAX])
+{
+    struct stat st;
+    return lstat(path_of(state, "", name, out), &st) == 0 && S_ISLNK(st.st_mode) ? memory_of(state, out) : state;
 }
 
 /* No volume has a plus sign in its name. */
@@ -59,17 +74,20 @@ static const char *local_path_of(const char *state, const char *name, char out[P
 static int lock_directory(const char *state, const char *name, int operation, struct own_mount *out)
 {
     struct stat locked = {0}, named = {0};
+    char memory[PATH_MAX];
     if (!realpath(state, out->state)) return -errno;
+    const char *home = home_of(out->state, name, memory);
     out->name = name;
-    out->fd = open(path_of(out->state, name, "", out->directory), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    out->is_in_memory = home == memory;
+    out->fd = open(path_of(home, name, "", out->directory), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (out->fd < 0) return -errno;
-    path_of(out->state, name, "mount", out->point);
-    path_of(out->state, name, "users", out->users);
-    path_of(out->state, name, "volume", out->volume);
-    path_of(out->state, name, "pid", out->pid);
-    path_of(out->state, name, "idle", out->idle);
-    path_of(out->state, name, "unseen", out->unseen);
-    path_of(out->state, name, "free", out->free);
+    path_of(home, name, "mount", out->point);
+    path_of(home, name, "users", out->users);
+    path_of(home, name, "volume", out->volume);
+    path_of(home, name, "pid", out->pid);
+    path_of(home, name, "idle", out->idle);
+    path_of(home, name, "unseen", out->unseen);
+    path_of(home, name, "free", out->free);
     int err = flock(out->fd, operation) || fstat(out->fd, &locked) || stat(out->directory, &named) ? -errno : 0;
     if (!err && locked.st_ino != named.st_ino) err = -ENOENT;
     if (err) flock(out->fd, LOCK_UN);
@@ -106,53 +124,74 @@ static void forget_user(const struct own_mount *m, const char *user)
 
 /* ---- the local disk ---- */
 
-void own_mounts_seal(const char *directory)
+static int make_parent(const char *state)
 {
-    const int err = bare_point_seal(directory, true);
-    if (err && err != -ENOENT)
-        notice("warning: cannot make %s immutable (%s), so root can write to it while no volume is there", directory,
-               err_text(err));
+    char path[PATH_MAX];
+    const int err = file_make_directories(state, 0755, 0700);
+    return err ? err : file_make_directories(path_of(state, "", "", path), 0700, 0700);
 }
 
 static pthread_mutex_t parent_mutex = PTHREAD_MUTEX_INITIALIZER;
 
-/* The entries of DIRECTORY can change only between these two calls. */
-static void open_parent(const char *state)
+/* The entries of DIRECTORY can change only between these two calls. The first returns whether seals work there. */
+static bool open_parent(const char *state)
 {
     char path[PATH_MAX];
     pthread_mutex_lock(&parent_mutex);
-    bare_point_seal(path_of(state, "", "", path), false);
+    return bare_point_seal(path_of(state, "", "", path), true) == 0 && bare_point_seal(path, false) == 0;
 }
 
-/* Without a seal, an empty file takes the place of a missing directory, so that `mkdir -p` fails there too. */
-static void close_parent(const char *state, const char *name)
+/* Without a seal, a link takes the place of a missing directory. While it leads nowhere, even `mkdir -p` fails. */
+static int close_parent(const char *state, const char *name)
 {
-    char path[PATH_MAX];
-    const int err = bare_point_seal(path_of(state, "", "", path), true);
-    if (err) mknod(path_of(state, "", name, path), S_IFREG | 0600, 0);
+    char parent[PATH_MAX], link[PATH_MAX], target[PATH_MAX];
+    int err = bare_point_seal(path_of(state, "", "", parent), true);
+    if (err) {
+        err = symlink(path_of("../" MEMORY, name, "", target), path_of(state, "", name, link)) ? -errno : 0;
+        if (!err) err = file_sync_directory(parent);
+    }
     pthread_mutex_unlock(&parent_mutex);
+    return err == -EEXIST ? 0 : err;
 }
 
-/* With an empty name, it creates only DIRECTORY. */
+static int make_in_memory(const char *state, const char *name)
+{
+    char path[PATH_MAX], memory[PATH_MAX];
+    const int err = file_make_directories(memory_of(state, path), 0700, 0700);
+    if (err) return err;
+    if (!realpath(path, memory)) return -errno;
+    if (!mount_is_at(memory) && mount("quorumfs-plugin", memory, "tmpfs", MS_NOSUID | MS_NODEV, "mode=700") != 0)
+        return -errno;
+    return file_make_directories(path_of(memory, name, "", path), 0700, 0700);
+}
+
 static int make_directory(const char *state, const char *name)
 {
-    char path[PATH_MAX];
-    if (access(path_of(state, name, "", path), F_OK) == 0) return 0;
-    int err = file_make_directories(state, 0755, 0700);
+    char path[PATH_MAX], memory[PATH_MAX];
+    if (access(path_of(home_of(state, name, memory), name, "", path), F_OK) == 0) return 0;
+    int err = make_parent(state);
     if (err) return err;
-    open_parent(state);
-    unlink(path_of(state, "", name, path));
-    err = file_make_directories(path, 0700, 0700);
+    if (open_parent(state)) {
+        unlink(path_of(state, "", name, path));
+        err = file_make_directories(path, 0700, 0700);
+    } else {
+        err = make_in_memory(state, name);
+    }
+    const int unguarded = close_parent(state, name);
+    return err ? err : unguarded;
+}
+
+static void guard_path(const char *state, const char *name)
+{
+    make_parent(state);
+    pthread_mutex_lock(&parent_mutex);
     close_parent(state, name);
-    return err;
 }
 
 json_t *own_mounts_path(const char *state, const char *name)
 {
     char path[PATH_MAX], *absolute = file_absolute(state);
-    make_directory(state, "");
-    open_parent(state);
-    close_parent(state, name);
+    guard_path(state, name);
     json_t *text = json_string(path_of(absolute, name, "mount", path));
     free(absolute);
     return text;
@@ -361,14 +400,15 @@ void own_mounts_start(const char *state)
     while (listing_next(&entries)) {
         snprintf(path, sizeof path, "%.*s", (int)strcspn(entries.name, "+"), entries.name);
         if (strchr(entries.name, '+')) log_error(check_local_files(state, path));
+        if (driver_name_is_valid(entries.name)) guard_path(state, entries.name);
     }
-    make_directory(state, "");
-    own_mounts_seal(path_of(state, "", "", path));
+    make_parent(state);
+    bare_point_seal(path_of(state, "", "", path), true);
     LISTING(volumes, path);
     while (listing_next(&volumes)) {
         struct own_mount m;
         if (!driver_name_is_valid(volumes.name) || lock_directory(state, volumes.name, LOCK_EX, &m)) continue;
-        if (mount_is_at(m.point)) own_mounts_seal(m.point);
+        if (mount_is_at(m.point)) bare_point_seal(m.point, true);
         if (mount_is_at(m.point) && bare_point_has_files(m.point))
             notice("warning: volume %s: its mount hides files on the local disk; they move to %s once its containers "
                    "have stopped",
@@ -398,9 +438,9 @@ static int prepare_point(const struct own_mount *m)
     file_remove_tree(m->users);
     const int err = file_make_directories(m->point, 0700, 0700);
     if (err) return err == -ENOTDIR ? -ENOTEMPTY : err;
-    own_mounts_seal(m->point);
+    const int unsealed = m->is_in_memory ? 0 : bare_point_seal(m->point, true);
     if (bare_point_has_files(m->point)) return -ENOTEMPTY;
-    return geteuid() == 0 ? bare_point_cover(m->point) : 0;
+    return unsealed ? unsealed : bare_point_cover(m->point);
 }
 
 /* Returns NULL, or an error reply. A dead mount stays until the new one is ready. Its containers keep it, and can only
@@ -452,14 +492,14 @@ static json_t *check_caller(const struct own_mount *m, struct own_mounts_caller 
 
 static json_t *add_user(const struct own_mount *m, const char *user)
 {
-    char *file = user_file(m, user);
+    char path[PATH_MAX], *file = user_file(m, user);
     int err = file_make_directories(m->users, 0700, 0700);
     if (!err) err = file_replace(file, slice_str(user), 0600);
     free(file);
     unlink(m->idle);
     unlink(m->unseen);
     if (err) return driver_error("cannot write to %s: %s; see --state", m->users, err_text(err));
-    return json_pack("{ss}", "Mountpoint", m->point);
+    return json_pack("{ss}", "Mountpoint", path_of(m->state, m->name, "mount", path));
 }
 
 /* A Mount call of Podman says that it has no other user, even if its last Unmount was lost. */

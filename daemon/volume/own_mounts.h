@@ -12,8 +12,9 @@
  *     free       has one byte for each sweep in a row that has found the volume of an ended mount free
  *
  * A path that has been handed out must never accept files for the local disk, so mount/ and .exclusive are sealed
- * (util/bare_point.h). Where that is impossible, NAME is an empty file while the volume is not in use. Files that are
- * in mount/ nevertheless move to STATE/NAME+local, and the volume gets no new mount until somebody has taken them away.
+ * (util/bare_point.h). Where that is impossible, NAME is a permanent link to a directory in a tmpfs at STATE/.memory.
+ * It leads nowhere while the volume is not in use, and after a reboot. Files that are in mount/ nevertheless move to
+ * STATE/NAME+local, and the volume gets no new mount until somebody has taken them away.
  *
  * Docker's calls do not suffice to count its containers, so the kernel's mount tables decide as well. Podman uses the
  * path until it sends Unmount, and so keeps a mount until then. protocol.h has the details.
@@ -37,8 +38,6 @@ struct own_mounts_caller {
 
 /* Call it before the others. It seals what an earlier plugin has left, and logs the files on the local disk. */
 void own_mounts_start(const char *state);
-/* Seals a directory, or logs why that is impossible. */
-void own_mounts_seal(const char *directory);
 /* Returns a JSON string with a path that leads to the volume while this host has mounted it, and otherwise refuses. */
 json_t *own_mounts_path(const char *state, const char *name);
 /* Returns STATE/NAME+local as a JSON string if it has files, and otherwise NULL. */

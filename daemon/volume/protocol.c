@@ -44,7 +44,7 @@ static void remember(const struct protocol *p, const char *name, bool exists)
 }
 
 /* A seal does not protect the directories that the mount point already has. */
-static void set_aside(const char *point, const char *entry)
+static int set_aside(const char *point, const char *entry)
 {
     char renamed[NAME_MAX + 1];
     const int err = bare_point_set_aside(point, entry, renamed);
@@ -52,23 +52,37 @@ static void set_aside(const char *point, const char *entry)
         notice("warning: the local %s/%s is now %s/%s, because it would receive files for volumes while the cluster "
                "is not mounted",
                point, entry, point, renamed);
-    else if (err != -ENOENT)
-        notice("warning: cannot set aside a local %s/%s: %s", point, entry, err_text(err));
+    return err == -ENOENT || err == -EROFS ? 0 : err;
 }
 
-/* `init` and `join` seal their mount point, but the cluster may have been mounted by hand. `name` may be NULL. */
-static void seal_host_mount(struct protocol *p, const char *name)
+/* Guards all paths that begin with `entry`, and continue below it. */
+static int guard_below(const char *point, const char *entry)
+{
+    if (bare_point_seal(point, true) == 0) return set_aside(point, entry);
+    int err = bare_point_block(point, entry);
+    if (err != -EEXIST) return err;
+    err = set_aside(point, entry);
+    return err ? err : bare_point_block(point, entry);
+}
+
+/* `init` and `join` seal their mount point, but the cluster may have been mounted by hand. The paths are that of `name`
+ * and those of a reply to List, and both may be NULL. Returns NULL, or an error reply. */
+static json_t *guard_host_mount(struct protocol *p, const char *name, const json_t *listed)
 {
     struct mount_entry mount;
     char rest[PATH_MAX];
-    if (!mount_table_locate(p->driver.directory, &mount, rest)) return;
-    if (!rest[0] && name) set_aside(mount.point, name);
-    if (p->has_sealed) return;
-    if (rest[0]) set_aside(mount.point, strsep(&(char *){rest + 1}, "/"));
-    p->has_sealed = true;
-    own_mounts_seal(mount.point);
-    if (bare_point_has_files(mount.point))
+    if (!mount_table_locate(p->driver.directory, &mount, rest) || (rest[0] && p->has_guarded)) return NULL;
+    int err = rest[0] ? guard_below(mount.point, strsep(&(char *){rest + 1}, "/")) : bare_point_seal(mount.point, true);
+    if (!err && !rest[0] && name) err = set_aside(mount.point, name);
+    for (size_t i = 0; !err && !rest[0] && i < json_array_size(listed); i++)
+        err = set_aside(mount.point, json_string_value(json_object_get(json_array_get(listed, i), "Name")));
+    if (err)
+        return driver_error("cannot keep files for volumes off the local disk at %s (%s); run the plugin as root, and "
+                            "mount the cluster on a directory that accepts `chattr +i`",
+                            mount.point, err_text(err));
+    if (!atomic_exchange(&p->has_guarded, true) && bare_point_has_files(mount.point))
         notice("warning: the mount at %s hides files on the local disk; unmount it to see them", mount.point);
+    return NULL;
 }
 
 static struct attempt ask(struct protocol *p, enum driver_verb verb, const json_t *request, const char *name,
@@ -79,10 +93,12 @@ static struct attempt ask(struct protocol *p, enum driver_verb verb, const json_
     p->reached_by_plugin = true;
     p->reached_by_engine = true;
     const bool exists = result.outcome == DRIVER_DONE && verb != DRIVER_REMOVE;
-    seal_host_mount(p, exists ? name : NULL);
+    json_t *refusal = exists ? guard_host_mount(p, name, json_object_get(result.reply, "Volumes")) : NULL;
     if (name) remember(p, name, exists);
     if (name && !exists) own_mounts_detach(p->state, name, NULL);
-    return result;
+    if (!refusal) return result;
+    json_decref(result.reply);
+    return (struct attempt){DRIVER_REFUSED, refusal};
 }
 
 static const char *user_of(const json_t *request)
@@ -178,7 +194,7 @@ static int serve_links(struct protocol *p, const char *path)
     if (!p->links.resolve) {
         p->links = (struct slow_links){finish_mount, p};
         err = file_make_directories(path, 0700, 0700);
-        if (!err) own_mounts_seal(path);
+        if (!err) bare_point_seal(path, true);
         if (!err) err = slow_links_mount(&p->links, path);
         if (err) p->links.resolve = NULL;
     }
@@ -189,11 +205,13 @@ static int serve_links(struct protocol *p, const char *path)
 /* Without the final dot, an archiver would store the link instead of the volume. */
 static json_t *postpone_mount(struct protocol *p, const json_t *request, const char *name)
 {
-    char *path = links_path(p);
-    const int err = strchr(user_of(request), '/') ? -EINVAL : serve_links(p, path);
+    char *path = links_path(p), *link = str_printf("%s:%s", name, user_of(request));
+    int err = strchr(link, '/') ? -EINVAL : serve_links(p, path);
+    if (!err) err = guard_below(path, link);
     if (!err) notice("warning: a container with the volume %s waits for the cluster", name);
     json_t *reply = err ? driver_error("the cluster does not answer, and %s cannot be used: %s", path, err_text(err))
-                        : json_pack("{so}", "Mountpoint", json_sprintf("%s/%s:%s/.", path, name, user_of(request)));
+                        : json_pack("{so}", "Mountpoint", json_sprintf("%s/%s/.", path, link));
+    free(link);
     free(path);
     return reply;
 }
@@ -295,7 +313,7 @@ void protocol_start(struct protocol *p)
 {
     char *path = links_path(p);
     slow_links_unmount(path);
-    seal_host_mount(p, NULL);
+    json_decref(guard_host_mount(p, NULL, NULL));
     own_mounts_start(p->state);
     if (access(path, F_OK) == 0) serve_links(p, path);
     free(path);

@@ -18,7 +18,8 @@
  *   Remove    for `volume rm`                             for `volume rm`
  *
  * Get, Path and List report a volume's directory in the host's mount. That path takes files unless the volume is held,
- * and the mount point is sealed in case the mount goes away. Mount reports an own mount for an exclusive volume.
+ * and the mount point is sealed or blocked (util/bare_point.h) in case the mount goes away. If neither is possible, no
+ * reply has that path. Mount reports an own mount for an exclusive volume.
  *
  * The Source in `docker inspect` is the path that Docker had cached when it created the container. Create and Unmount
  * leave that cache empty, and Docker does not call Path then, so no plugin can prevent an empty Source.
@@ -45,7 +46,7 @@ struct protocol {
     const char *state; /* a directory with an empty file for each volume that this host has seen */
     /* The remaining fields start zeroed. */
     atomic_bool reached_by_plugin, reached_by_engine; /* whether the cluster has replied since that has started */
-    atomic_bool has_sealed;                           /* the host's mount point */
+    atomic_bool has_guarded;                          /* the host's mount point */
     struct slow_links links;
 };
 

@@ -80,7 +80,8 @@ eventually on 1 "quorumfs status | grep -c ' voter ' | grep -x 3"
 . "$TOP/tests/systemd/replace.sh"
 
 say "leave"
-on 3 "quorumfs leave; test -f /var/lib/quorumfs/meta; touch /mnt/quorumfs/local"
+on 3 "quorumfs leave; test -f /var/lib/quorumfs/meta"
+expect 1 "not permitted" on 3 "touch /mnt/quorumfs/local"
 expect 1 "^0$" on 3 "systemctl is-enabled quorumfs || systemctl is-active quorumfs || grep -c quorumfs /etc/fstab"
 
 say "recover as root, with the steps that it prints"
@@ -89,5 +90,5 @@ on 1 "systemctl stop quorumfs"
 expect 0 "quorumfs join. there" on 1 "quorumfs recover --from-survivor /var/lib/quorumfs --yes"
 on 1 "$(sed -n '/^1\./,/^2\./s/^  *//p' <<<"$said")"
 on 1 "grep -x shared /mnt/quorumfs/file"
-on 3 "rm /mnt/quorumfs/local; quorumfs join $(on 1 "quorumfs token create"); grep -x shared /mnt/quorumfs/file"
+on 3 "quorumfs join $(on 1 "quorumfs token create"); grep -x shared /mnt/quorumfs/file"
 power_off 1 3

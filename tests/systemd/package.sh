@@ -4,7 +4,8 @@
 say "removing the package warns, and leaves nothing that fails at boot"
 on 3 "sed -i 's/_netdev,nowait/&,noatime/' /etc/fstab"
 expect 0 "still a member of its cluster, as node 3" on 3 "dpkg -r quorumfs"
-on 3 "test ! -e /mnt/quorumfs; test -f /var/lib/quorumfs/meta"
+on 3 "test -f /var/lib/quorumfs/meta"
+expect 1 "not permitted" on 3 "mkdir -p /mnt/quorumfs/volumes"
 expect 1 "^0$" on 3 "grep -c quorumfs /etc/fstab"
 power_off 3
 boot 3

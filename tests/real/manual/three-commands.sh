@@ -71,7 +71,7 @@ until_ok 60 on 1 "quorumfs status --check"
 say "leave restores the configuration and keeps the data"
 expect 1 "stop the programs that use it" on 3 "cd /mnt/quorumfs; quorumfs leave"
 on 3 'quorumfs leave; cmp "$TOP/packaging/node.conf" /etc/quorumfs/node.conf; test "$(cat /etc/fstab)" = "# a comment"
-    test ! -e /etc/quorumfs.enabled; rmdir /mnt/quorumfs; cksum </var/lib/quorumfs/meta >meta.sum'
+    test ! -e /etc/quorumfs.enabled; chattr -i /mnt/quorumfs; rmdir /mnt/quorumfs; cksum </var/lib/quorumfs/meta >meta.sum'
 on 3 "mount -t tmpfs none /srv"
 on 3 "quorumfs join $(on 2 "quorumfs token create") --mount '/mnt/my data' --store '/srv/disk 1' --store /srv/d2; cksum </var/lib/quorumfs.old1/meta | cmp - meta.sum"
 expect 0 "^shared$" on 3 "cat '/mnt/my data/file'"
@@ -92,5 +92,5 @@ on 3 "sed -i '1s/^/\xef\xbb\xbf/; s/$/\r/' /etc/quorumfs/node.conf; systemctl re
 until_ok 60 on 1 "quorumfs status --check"
 expect 0 "^shared$" on 3 "quorumfs join --mount /mnt/again; cat /mnt/again/file"
 expect 0 "^1$" on 3 "grep -c ^ID= /etc/quorumfs/node.conf"
-on 3 "quorumfs join --no-mount; rmdir /mnt/again"
+on 3 "quorumfs join --no-mount; chattr -i /mnt/again; rmdir /mnt/again"
 refute on 3 "grep quorumfs /etc/fstab"

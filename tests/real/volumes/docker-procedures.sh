@@ -113,4 +113,17 @@ for _ in 1 2; do
     until_ok 20 test ! -d flagless/.exclusive/db
     refuses "$WORK/flagless/.exclusive/db/mount"
 done
+
+say "it also does after a power cut"
+docker start db
+expect 0 '^one$' cat flagless/.exclusive/db/mount/sub/table
+kill -9 "$plugin"
+wait "$plugin" || true
+kill_for_good "$(cat flagless/.exclusive/db/pid)"
+umount -l flagless/.memory
+refuses "$WORK/flagless/.exclusive/db/mount"
+start_plugin --state "$WORK/flagless"
+refuses "$WORK/flagless/.exclusive/db/mount"
+docker restart db
+expect 0 '^one$' docker exec db cat /dbdata/sub/table
 stop_engine_and_plugin

@@ -1,22 +1,29 @@
 #!/usr/bin/env bash
-# The plugin's paths refuse files although the local disk had such directories, and its immutable directories prevent no removal.
+# The plugin's paths refuse files although the local disk had such directories or lacks the immutable flag. Its guards
+# prevent no removal.
 # shellcheck source=tests/real/lib/lib.sh
 . "$TOP/tests/real/lib/lib.sh"
 # shellcheck source=tests/real/lib/admin.sh
 . "$TOP/tests/real/lib/admin.sh"
-needs curl chattr
+needs curl chattr setpriv
 isolate --net
 mkdir "$WORK/lib"
 mount --bind "$WORK/lib" /var/lib
 cd "$WORK"
 call() { curl -sf --unix-socket plugin.sock -d '{"Name": "db"}' "http://plugin/VolumeDriver.$1"; }
-# use DIR lets a plugin report the path DIR/db.
+# start DIR [LAUNCHER...]
+start() {
+    "${@:2}" "$QFS" volume-plugin "$1" --socket plugin.sock 2>>plugin.log &
+    plugin=$!
+    until_ok 20 call Capabilities
+}
+stop() { kill $plugin && wait $plugin; }
+# use DIR [LAUNCHER...] lets a plugin report the path DIR/db.
 use() {
-    "$QFS" volume-plugin "$1" --socket plugin.sock 2>>plugin.log &
+    start "$@"
     until_ok 20 call Create
     expect 0 "\"$1/db\"" call Path
-    kill $!
-    wait $!
+    stop
 }
 refuses() { expect 1 'not permitted|Not a directory' mkdir -p "$1/sub"; }
 up --nodes 1
@@ -35,6 +42,41 @@ grep kept hand/volumes+local+local/db/table
 grep kept top/db+local/table
 ls -d hand/volumes+local/older {hand,top}/other
 
+say "so are those of the volumes that only a list has shown"
+mkdir -p listed/db
+mount_at "$D" listed
+start "$WORK/listed"
+expect 0 "\"$WORK/listed/db\"" call List
+stop
+umount listed
+refuses listed/db
+
+say "the path refuses without the immutable flag, and without the right to set it"
+mkdir flagless powerless
+mount -t ramfs none flagless
+mkdir -p flagless/{point/volumes/db,top}
+echo kept >flagless/point/volumes/db/table
+for point in flagless/point powerless; do mount_at "$D" $point; done
+for _ in 1 2; do
+    use "$WORK/flagless/point/volumes"
+    use "$WORK/powerless/volumes" setpriv --bounding-set -linux_immutable
+done
+umount flagless/point powerless
+refuses flagless/point/volumes/db
+refuses powerless/volumes/db
+grep kept flagless/point/volumes+local/db/table
+expect 0 '^volumes$' ls powerless
+
+say "a path that cannot be guarded is not reported"
+mount_at "$D" flagless/top
+start "$WORK/flagless/top"
+for verb in Path Mount List; do
+    expect 0 '"Err":.*accepts .chattr' curl -s --unix-socket plugin.sock -d '{"Name": "db"}' "http://plugin/VolumeDriver.$verb"
+done
+expect 0 '/.exclusive/db/mount"' call Get
+stop
+umount flagless/top
+
 say "the path refuses after each down, and the directory can be deleted"
 use "$M/volumes"
 for _ in 1 2; do
@@ -46,17 +88,20 @@ done
 down
 rm -r "$D"
 
-say "so can one that has left its cluster"
+say "so can one that has left its cluster, and it can be set up again"
 q init --dir left --address 127.0.0.1:7100 >/dev/null
 use "$WORK/left/mnt/volumes"
 q leave --dir left --force
 refuses left/mnt/volumes/db
+q init --dir left --address 127.0.0.1:7100 >/dev/null
+q leave --dir left --force
 rm -r left
 
-say "so can the plugin's directory after the removal of quorumfs"
+say "so can the plugin's directory, by the manual's steps"
 state=/var/lib/quorumfs-volume-plugin
 chattr -i $state/.exclusive
-mkdir -p $state/{.pending,.exclusive/db/mount}
+mkdir -p $state/{.pending,.memory,.exclusive/db/mount}
+mount -t tmpfs none $state/.memory
 chattr +i $state/{.pending,.exclusive,.exclusive/db/mount}
-sh -ec ". '$TOP/packaging/common.sh'; unseal_plugin_state"
+manual_example CONTAINERS 'The paths of the plugin' | sh
 rm -r $state

@@ -36,7 +36,8 @@ static struct {
     const char *user;
     int connection;
     unsigned mounts; /* that have been made */
-    bool is_silent, is_dead, is_held_elsewhere, lacks_seals;
+    bool is_silent, is_dead, is_held_elsewhere, lacks_seals, lacks_blocks, is_at_top;
+    char blocked[PATH_MAX]; /* the last path */
     bool sealed_host, sealed_parent, sealed_point;
 } host;
 
@@ -52,6 +53,8 @@ void __wrap_mounts_free(struct mounts *mounts);
 bool __wrap_mount_is_at(const char *point);
 int __wrap_bare_point_seal(const char *point, bool on);
 int __wrap_bare_point_cover(const char *point);
+int __wrap_bare_point_block(const char *point, const char *entry);
+int __wrap_mount(const char *source, const char *point, const char *type, unsigned long flags, const void *options);
 bool __wrap_mount_table_locate(const char *path, struct mount_entry *out, char rest[PATH_MAX]);
 
 struct attempt __wrap_attempt_call(const struct driver *d, enum driver_verb verb, const json_t *request, uint64_t ms)
@@ -81,6 +84,17 @@ int __wrap_mount_ask(const char *point, unsigned ms) { return host.is_dead ? -EN
 bool __wrap_mount_is_at(const char *point) { return __wrap_mount_device(point); }
 int __wrap_bare_point_cover(const char *point) { return 0; }
 
+int __wrap_mount(const char *source, const char *point, const char *type, unsigned long flags, const void *options)
+{
+    return 0;
+}
+
+int __wrap_bare_point_block(const char *point, const char *entry)
+{
+    snprintf(host.blocked, sizeof host.blocked, "%s/%s", point, entry);
+    return host.lacks_blocks ? -EPERM : 0;
+}
+
 int __wrap_bare_point_seal(const char *point, bool on)
 {
     if (host.lacks_seals) return -ENOTTY;
@@ -96,7 +110,7 @@ int __wrap_bare_point_seal(const char *point, bool on)
 bool __wrap_mount_table_locate(const char *path, struct mount_entry *out, char rest[PATH_MAX])
 {
     *out = (struct mount_entry){.point = HOST_POINT};
-    rest[0] = '\0';
+    snprintf(rest, PATH_MAX, "%s", host.is_at_top ? "" : "/volumes");
     return true;
 }
 
@@ -199,15 +213,51 @@ static void test_every_reported_path_is_sealed(void **state)
     assert_true(host.sealed_parent);
 }
 
+static void assert_own_path_refuses(void)
+{
+    assert_int_not_equal(file_make_directories(in_state(".exclusive/db/mount"), 0700, 0700), 0);
+}
+
 static void test_a_path_refuses_without_seals(void **state)
 {
     host.lacks_seals = true;
     json_decref(own_mounts_path(host.state, "db"));
-    assert_int_equal(file_make_directories(in_state(".exclusive/db/mount"), 0700, 0700), -ENOTDIR);
+    assert_own_path_refuses();
     attach("1");
+    assert_int_equal(access(in_state(".exclusive/db/mount"), F_OK), 0);
     assert_false(replies(SHARING, "/VolumeDriver.Unmount", "Err", ""));
     sweep(1);
-    assert_int_equal(file_make_directories(in_state(".exclusive/db/mount"), 0700, 0700), -ENOTDIR);
+    assert_own_path_refuses();
+}
+
+static void test_a_path_refuses_after_a_crash_without_seals(void **state)
+{
+    host.lacks_seals = true;
+    attach("1");
+    file_remove_tree(in_state(".memory"));
+    assert_own_path_refuses();
+}
+
+static void test_the_other_paths_are_blocked_without_seals(void **state)
+{
+    host.lacks_seals = true;
+    assert_true(replies(SHARING, "/VolumeDriver.Path", "Mountpoint", HOST_PATH));
+    assert_string_equal(host.blocked, HOST_POINT "/volumes");
+    assert_false(replies(SHARING, "/Plugin.Activate", "Err", ""));
+    host.is_silent = true;
+    assert_true(replies(SHARING, "/VolumeDriver.Mount", "Mountpoint", "/.pending/db:1"));
+    assert_string_equal(host.blocked, in_state(".pending/db:1"));
+}
+
+static void test_an_unguarded_path_is_not_reported(void **state)
+{
+    host.lacks_seals = host.is_at_top = true;
+    assert_true(replies(SHARING, "/VolumeDriver.Path", "Err", "chattr +i"));
+    host.is_at_top = false;
+    host.lacks_blocks = true;
+    assert_true(replies(SHARING, "/VolumeDriver.Mount", "Err", "chattr +i"));
+    assert_false(replies(SHARING, "/VolumeDriver.Get", "Err", "")); /* Docker would create a local volume. */
+    assert_own_path_refuses();
 }
 
 static void test_local_files_are_neither_hidden_nor_deleted(void **state)
@@ -275,6 +325,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_whoever_follows_a_link_must_see_the_mount, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_every_reported_path_is_sealed, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_path_refuses_without_seals, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_path_refuses_after_a_crash_without_seals, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_the_other_paths_are_blocked_without_seals, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_an_unguarded_path_is_not_reported, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_local_files_are_neither_hidden_nor_deleted, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_podman_keeps_its_mount_without_a_container, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_podman_gets_a_new_mount_once_the_volume_stays_free, set_up, tear_down),
