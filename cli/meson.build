@@ -74,6 +74,7 @@ cli_sources = files(
   'options_help.c',
   'options_words.c',
   'service/fill.c',
+  'service/local.c',
   'service/orders.c',
   'service/service.c',
   'service/tie.c',

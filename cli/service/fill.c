@@ -1,22 +1,20 @@
 /* fill.c - see fill.h. */
 #include "cli/service/fill.h"
 
-#include <fts.h>
 #include <inttypes.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/stat.h>
-#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include "admin/client/host/mount_table.h"
 #include "base/format.h"
 #include "cli/mount/mount_options.h"
+#include "cli/service/local.h"
 #include "daemon/service/jobs.h"
 #include "util/bare_point.h"
 #include "util/file.h"
 #include "util/listing.h"
-#include "util/mounts.h"
 #include "util/subprocess.h"
 
 enum { MARK_MODE = 0600, POLL_MS = 50 };
@@ -46,88 +44,13 @@ static int clear_but_mark(const char *directory)
     return err ? err : files.err;
 }
 
-/* ---- the local files ---- */
+/* ---- the copy ---- */
 
-/* Once the mount point is covered, only this leads to them. */
+/* Once the mount point is covered, only this leads to its files. */
 struct local {
     int fd;
     char *path;
 };
-
-static FTS *walk_tree(const char *top)
-{
-    return fts_open((char *[]){(char *)top, NULL}, FTS_PHYSICAL | FTS_NOCHDIR, NULL);
-}
-
-/* Adds the devices and inodes of a tree to a set. The result differs after any change to the tree. */
-static uint64_t survey(const char *top, struct omap *inodes)
-{
-    FTS *walk = walk_tree(top);
-    uint64_t sum = 0;
-    for (const FTSENT *e; walk && (e = fts_read(walk));) {
-        if (e->fts_info == FTS_NS || e->fts_info == FTS_ERR) continue;
-        const struct stat *st = e->fts_statp;
-        const uint64_t key[] = {st->st_dev, st->st_ino};
-        omap_put(inodes, slice_of(key, sizeof key), slice_str(""));
-        sum += hash64(st->st_ino + (uint64_t)st->st_size, &st->st_ctim, sizeof st->st_ctim);
-    }
-    if (walk) fts_close(walk);
-    return sum;
-}
-
-/* A link in /proc is writable if its file is open for writing. Following it waits for no remote filesystem. */
-static bool gives_access(const struct omap *inodes, int directory, const char *path)
-{
-    struct statx st;
-    struct stat link;
-    if (statx(directory, path, AT_STATX_DONT_SYNC | AT_NO_AUTOMOUNT, STATX_INO | STATX_TYPE, &st) != 0) return false;
-    const uint64_t key[] = {makedev(st.stx_dev_major, st.stx_dev_minor), st.stx_ino};
-    if (!omap_get(inodes, slice_of(key, sizeof key), &(struct slice){0})) return false;
-    return S_ISDIR(st.stx_mode) ||
-           (fstatat(directory, path, &link, AT_SYMLINK_NOFOLLOW) == 0 && (link.st_mode & S_IWUSR));
-}
-
-static bool any_gives_access(const struct omap *inodes, int process, const char *links, int except)
-{
-    LISTING_AT(files, process, links, 0);
-    while (listing_next(&files))
-        if (atoi(files.name) != except && gives_access(inodes, files.fd, files.name)) return true;
-    return false;
-}
-
-/* A container may have been given a part of the tree, and a private mount namespace lacks the cover. */
-static bool sees_tree(const struct omap *inodes, int process, pid_t pid, const char *point)
-{
-    const int root = openat(process, "root", O_PATH | O_CLOEXEC);
-    if (root < 0) return false;
-    struct mounts table = mounts_read(pid);
-    bool sees = gives_access(inodes, root, point + 1);
-    for (const struct mounts_row *row = table.v; !sees && row < table.v + table.n; row++)
-        sees = !row->read_only && !row->is_quorumfs && gives_access(inodes, root, row->point + 1);
-    mounts_free(&table);
-    close(root);
-    return sees;
-}
-
-/* The cover stops every other process from opening a file. What one of these wrote later would be hidden. */
-static int refuse_writers(const struct omap *inodes, const char *point, const struct local *local)
-{
-    LISTING(processes, "/proc");
-    for (pid_t pid; (pid = listing_next_number(&processes));) {
-        LISTING_AT(process, processes.fd, processes.name, 0);
-        const int own = pid == getpid() ? local->fd : -1;
-        if (!process.err &&
-            (gives_access(inodes, process.fd, "cwd") || any_gives_access(inodes, process.fd, "fd", own) ||
-             any_gives_access(inodes, process.fd, "map_files", -1) || sees_tree(inodes, process.fd, pid, point)))
-            return fail(EXIT_FAILED,
-                        "process %d can still write to %s, through an open file, its working directory or a mount; "
-                        "stop it, or leave that directory",
-                        (int)pid, point);
-    }
-    return EXIT_OK;
-}
-
-/* ---- the copy ---- */
 
 /* The mark keeps the service from starting on half a copy, and lets a repeated command begin again. Other users must
  * not read the copy before cp has given it the mode of the original. */
@@ -135,14 +58,15 @@ static int copy_marked(const struct fill *fill, const struct local *local, const
 {
     const char *const copy[] = {"cp", "--archive", "--", local->path, mount, NULL};
     struct omap *inodes = omap_new();
-    const uint64_t before = survey(local->path, inodes);
-    int code = refuse_writers(inodes, fill->point, local);
+    const uint64_t before = local_survey(local->path, inodes);
+    int code = local_refuse_hard_links(local->path, fill->point);
+    if (!code) code = local_refuse_writers(inodes, fill->point, local->fd);
     if (!code) notice("copying %s into the volume %s", fill->point, fill->volume);
     const int fd = code ? -1 : open(mark, O_WRONLY | O_CREAT | O_CLOEXEC, MARK_MODE);
     const bool is_copied = fd >= 0 && file_sync(fd) == 0 && chmod(mount, S_IRWXU) == 0 && clear_but_mark(mount) == 0 &&
                            subprocess_run(copy, NULL) == 0 && syncfs(fd) == 0;
-    if (is_copied) code = refuse_writers(inodes, fill->point, local);
-    if (is_copied && !code && survey(local->path, inodes) != before)
+    if (is_copied) code = local_refuse_writers(inodes, fill->point, local->fd);
+    if (is_copied && !code && local_survey(local->path, inodes) != before)
         code = fail(EXIT_FAILED, "a program has changed %s during the copy; stop it", fill->point);
     if (!code && (!is_copied || unlink(mark) != 0 || file_sync_directory(mount) != 0))
         code = fail(EXIT_FAILED, "cannot copy %s into the volume", fill->point);
@@ -257,7 +181,7 @@ static bool leads_to_local_data(const char *link, const char *top, char target[P
 static int refuse_outward_links(const char *top)
 {
     char target[PATH_MAX];
-    FTS *walk = walk_tree(top);
+    FTS *walk = local_walk(top);
     int code = EXIT_OK;
     for (const FTSENT *e; !code && walk && (e = fts_read(walk));)
         if (e->fts_info == FTS_SL && leads_to_local_data(e->fts_path, top, target))
@@ -304,6 +228,7 @@ int fill_prepare(struct orders *o, struct fill *fill)
         code = fail(EXIT_FAILED, "%s would be inside the volume /%s; create that directory, or choose another --volume",
                     fill->volume, text_show(s->key).text);
     if (!code && fill_is_first(s)) code = refuse_outward_links(fill->point);
+    if (!code && fill_is_first(s)) code = local_refuse_hard_links(fill->point, fill->point);
     const int err = code || s->volume ? 0 : volumes_create(&o->volumes, fill->volume, &settings);
     if (err && err != -EEXIST)
         return fail(EXIT_FAILED, "cannot create the volume %s: %s", fill->volume, volumes_explain(err));

@@ -17,8 +17,8 @@ bool fill_is_first(const struct kv_service *service);
 
 /* Both print their errors and return exit codes. */
 
-/* Refuses bad mount options, a local directory whose owner differs from that of the volume, and links to data that
- * would stay behind. Otherwise it creates the volume if that is missing, and tells the cluster of a new service, so
+/* Refuses bad mount options, a local directory whose owner differs from that of the volume, and links between it and
+ * other local data. Otherwise it creates the volume if that is missing, and tells the cluster of a new service, so
  * that health reports a command that never finishes. `o` has fetched the volume's service. */
 int fill_prepare(struct orders *o, struct fill *fill);
 /* Covers the mount point, and copies its files into a volume that has neither a service nor files. The local files stay

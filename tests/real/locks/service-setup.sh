@@ -24,7 +24,7 @@ install /dev/stdin bin/systemctl <<'S'
 #!/bin/sh
 if [ "$1" = enable ] && [ -e /run/before-enable ]; then sh /run/before-enable; fi
 /usr/bin/systemctl --user "$@" || exit
-if [ "$1" = stop ] && [ -e /run/kill-after-stop ]; then kill -9 $PPID; fi
+if [ "$1" = stop ] && [ -e /run/after-stop ]; then . /run/after-stop; fi
 S
 ADD="quorumfs service add db db"
 within_machine 1 "mkdir -p /srv/db/base; echo first >/srv/db/base/rows; systemctl start db"
@@ -41,10 +41,17 @@ expect 1 "the link /srv/db/base/wal leads to /srv/ssd" within_machine 1 "$ADD"
 within_machine 1 "systemctl is-active db"
 on 1 "rm /srv/db/base/wal; mv /srv/ssd /srv/db/base/wal"
 
+say "so is a file with a name outside, unless nobody may write to it"
+on 1 "cd /srv/db; echo fixed >object; chmod 444 object; ln object /srv; ln base/rows twin; ln base/rows /srv/link"
+expect 1 "/srv/db/(base/rows|twin) has a hard link outside /srv/db," within_machine 1 "$ADD"
+within_machine 1 "systemctl is-active db"
+expect 0 "/srv/link" on 1 "$(grep -o 'find [$][^`]*' <<<"$said")"
+on 1 "rm /srv/link"
+
 say "health knows a command that was killed as soon as it had stopped the units"
-on 1 "touch /run/kill-after-stop"
+on 1 "echo 'kill -9 \$PPID' >/run/after-stop"
 expect 137 "" within_machine 1 "$ADD; true"
-on 1 "rm /run/kill-after-stop"
+on 1 "rm /run/after-stop"
 is_stopped 1 db
 until_ok 10 is_down ".quorumfs service add. has not finished on host1"
 expect 0 "host1: adding" q service list
@@ -61,11 +68,17 @@ cd /srv/db/base; exec
 exec 3</srv/db;
 unshare --mount
 unshare --mount --propagation slave sh -c 'mount --bind /srv/db/base /mnt; mount -t tmpfs none /srv; exec "$@"' -
+unshare --mount sh -c 'mount --bind /srv /mnt; mount -t tmpfs none /srv; exec "$@"' -
 END
 
 say "a write during the copy is not lost"
-on 1 "ln /srv/db/base/rows /srv/link; echo 'echo later >/srv/link' >/run/after-copy"
+on 1 'echo "echo later >\$3/base/rows" >/run/after-copy'
 expect 1 "a program has changed /srv/db during the copy" within_machine 1 "$ADD"
+
+say "nor is one through a link that was made while the units stopped"
+on 1 "echo 'ln /srv/db/base/rows /srv/link' >/run/after-stop"
+expect 1 "has a hard link outside /srv/db" within_machine 1 "$ADD"
+on 1 "rm /run/after-stop /srv/link"
 
 say "a killed command frees the volume"
 on 1 "echo 'quorumfs volume list >/run/volumes; kill -9 \$PPID' >/run/after-copy"
