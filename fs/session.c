@@ -14,6 +14,7 @@
 #include "fs/data/data.h"
 #include "fs/snapshots/hidden.h"
 #include "fs/snapshots/history.h"
+#include "fs/snapshots/last_rights.h"
 #include "fs/snapshots/omitted.h"
 #include "fs/snapshots/pinned.h"
 #include "fs/accounts/quota.h"
@@ -260,7 +261,7 @@ void fs_sweep(struct fs *fs)
         if (!free_portion(fs, ino)) bury(fs, ino);
     }
     while (fs->freed < fs__step(fs) && (session = ended_debtor(fs->map)) != 0) answer_all(fs, session);
-    fs__history_sweep(fs);
+    fs__history_sweep(fs, fs__last_rights_recall);
     fs__pinned_sweep(fs);
     fs__account_sweep(fs);
 }

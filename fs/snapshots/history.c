@@ -191,7 +191,7 @@ static void drop(struct fs *fs, struct slice saved_key, const struct saved_row *
 
 /* Examines the last saved row before the cursor and moves the cursor there. Returns false if there is none. Going
  * backwards lets an "absent" marker go in the same pass as the rows that made it necessary. */
-static bool sweep_row(struct fs *fs, struct snapshot_state *state)
+static bool sweep_row(struct fs *fs, struct snapshot_state *state, saved_row_fn *recall)
 {
     struct omap_iter it;
     struct saved_row row;
@@ -200,20 +200,23 @@ static bool sweep_row(struct fs *fs, struct snapshot_state *state)
     if (!fs__saved_row(&it, &row)) return false;
     state->cursor_bytes = omap_iter_key(&it).n;
     memcpy(state->cursor.p, omap_iter_key(&it).p, state->cursor_bytes);
-    if (!is_needed(fs, &it, &row)) drop(fs, slice_of(state->cursor.p, state->cursor_bytes), &row);
+    if (state->recalls)
+        recall(fs, &row);
+    else if (!is_needed(fs, &it, &row))
+        drop(fs, slice_of(state->cursor.p, state->cursor_bytes), &row);
     return true;
 }
 
-void fs__history_sweep(struct fs *fs)
+void fs__history_sweep(struct fs *fs, saved_row_fn *recall)
 {
     struct snapshot_state state;
     fs__snapshot_state_get(fs->map, &state);
     if (!state.totals.sweeping) return;
     for (; state.totals.sweeping && fs->freed < fs__step(fs); fs->freed++) {
         if (state.cursor_bytes == 0) state.cursor.p[state.cursor_bytes++] = ROW_SAVED + 1;
-        if (sweep_row(fs, &state)) continue;
-        state.totals.sweeping = state.sweep_again;
-        state.sweep_again = false;
+        if (sweep_row(fs, &state, recall)) continue;
+        state.totals.sweeping = state.sweep_again || state.recalls;
+        state.sweep_again = state.recalls = false;
         state.cursor_bytes = 0;
     }
     const struct fs_snapshot_totals left = fs_snapshot_totals(fs);

@@ -27,6 +27,7 @@ struct saved_row {
 struct snapshot_state {
     struct fs_snapshot_totals totals;
     bool sweep_again; /* a snapshot was deleted during the current pass */
+    bool recalls;     /* This pass drops nothing, and serves fs_snapshots_upgrade(). An ordinary one follows. */
     size_t cursor_bytes;
     struct saved_key cursor; /* the pass continues at this key */
 };
@@ -65,7 +66,9 @@ void fs__history_attach(struct fs *fs);
 uint32_t fs__history_showing(const struct fs *fs, struct slice key);
 /* Saves a row ahead of its change. An extent must be saved before its payload loses the reference. */
 void fs__history_preserve(struct fs *fs, struct slice key);
-/* Drops saved rows that no snapshot needs, until fs->freed reaches fs__step(). */
-void fs__history_sweep(struct fs *fs);
+/* Drops saved rows that no snapshot needs, until fs->freed reaches fs__step(). A pass that `recalls` gives each row to
+ * the function instead, which may change the map. */
+typedef void saved_row_fn(struct fs *fs, const struct saved_row *row);
+void fs__history_sweep(struct fs *fs, saved_row_fn *recall);
 
 #endif

@@ -77,18 +77,20 @@ static void store(struct fs *fs, uint64_t id, struct slice name, struct fs_last_
     check(fs->level >= LEVEL_0_14 && fs->last.id);
     const bool exists = find_row(fs, id, name, &row);
     if (exists && row.value.n >= ROW_BYTES_MAX)
-        rights = (struct fs_last_rights){.oldest = rights.oldest, .attr.mode = rights.attr.mode & S_IFMT};
+        rights = (struct fs_last_rights){
+            .snapshot = rights.snapshot, .oldest = rights.oldest, .attr.mode = rights.attr.mode & S_IFMT};
     struct reader in = reader_of(exists ? row.value : slice_str(""));
     for (unsigned equals = count_equal(in, &rights); fs__last_rights_next(&in, &other);) {
         const bool is_equal = are_equal(&other, &rights), is_directory = S_ISDIR(rights.attr.mode);
         const bool stays = is_equal && is_directory && equals-- < RENAMED_MAX && other.attr.ino != rights.attr.ino;
-        if ((is_equal && !stays) || fs__is_dot(name))
+        if ((is_equal && !stays) || fs__is_dot(name)) {
             rights.oldest = min_u64(rights.oldest, other.oldest);
-        else if (fs__last_rights_apply(fs, &other))
+            rights.snapshot = (uint32_t)max_u64(rights.snapshot, other.snapshot);
+        } else if (fs__last_rights_apply(fs, &other)) {
             fs__last_rights_encode(&other, &value);
+        }
         if (is_equal && !is_directory && other.attr.ino != rights.attr.ino) rights.attr.ino = 0;
     }
-    rights.snapshot = fs->last.id;
     fs__last_rights_encode(&rights, &value);
     const struct slice key = fs__key_name(&k, ROW_NAME, id, name);
     if (exists) omap_del(fs->map, fs__saved_key(&saved, key, row.id));
@@ -112,14 +114,32 @@ static bool is_in_snapshot(const struct fs *fs, uint64_t ino, uint32_t at_most)
            fs__saved_inode(fs->map, ino, snapshot.id, &(struct inode){0});
 }
 
-/* Compares with an inode of the snapshot `id`, or with a current one if that is UINT32_MAX. */
-static bool is_like(const struct fs *fs, const struct fs_last_rights *rights, const struct inode *old, uint32_t id)
+static struct slice acl_in(const struct fs *fs, uint64_t ino, uint32_t id)
 {
     struct key k;
     struct saved_row acl;
-    const struct slice key = fs__key_name(&k, ROW_XATTR, old->a.ino, slice_str(FS_XATTR_ACL_ACCESS));
-    if (!fs__saved_find(fs->map, key, id, &acl) && !omap_get(fs->map, key, &acl.value)) acl.value = (struct slice){0};
-    return have_same_mode(&old->a, &rights->attr) && slice_eq(acl.value, rights->acl);
+    const struct slice key = fs__key_name(&k, ROW_XATTR, ino, slice_str(FS_XATTR_ACL_ACCESS));
+    return fs__saved_find(fs->map, key, id, &acl) || omap_get(fs->map, key, &acl.value) ? acl.value : (struct slice){0};
+}
+
+/* Compares with an inode of the snapshot `id`, or with a current one if that is UINT32_MAX. */
+static bool is_like(const struct fs *fs, const struct fs_last_rights *rights, const struct inode *old, uint32_t id)
+{
+    return have_same_mode(&old->a, &rights->attr) && slice_eq(acl_in(fs, old->a.ino, id), rights->acl);
+}
+
+static bool load_last_version(const struct fs *fs, uint64_t ino, struct fs_last_rights *out)
+{
+    struct key k;
+    struct saved_key end;
+    struct omap_iter it;
+    struct saved_row row;
+    struct inode n;
+    const struct slice key = fs__key_id(&k, ROW_INODE, ino);
+    omap_seek_le(&it, fs->map, fs__saved_key(&end, key, UINT32_MAX));
+    if (!fs__saved_row(&it, &row) || !slice_eq(row.key, key) || fs__inode_decode(row.value, ino, &n)) return false;
+    *out = (struct fs_last_rights){.dir = n.parent, .attr = n.a, .acl = acl_in(fs, ino, row.id)};
+    return true;
 }
 
 /* Compares with all saved versions of an inode. */
@@ -253,7 +273,7 @@ static bool load(const struct keeper *k, uint64_t ino, struct fs_last_rights *ou
 {
     struct inode n;
     if (fs__last_rights_of(k->fs, ino, out) && out->snapshot >= k->trusted) return true;
-    if (fs__inode_get(k->tree->map, ino, &n)) return false;
+    if (fs__inode_get(k->tree->map, ino, &n)) return load_last_version(k->fs, ino, out);
     *out = (struct fs_last_rights){.dir = n.parent, .attr = n.a, .acl = fs__acl_of(k->tree, &n.a)};
     return true;
 }
@@ -265,6 +285,7 @@ static void store_with_directories(const struct keeper *k, uint64_t id, struct s
     store(k->fs, id, name, rights);
     for (unsigned level = 0; level < k->levels && dir.dir > FS_ROOT_INO && load(k, dir.dir, &dir); level++) {
         dir.oldest = rights.oldest;
+        dir.snapshot = rights.snapshot;
         store(k->fs, dir.attr.ino, ITSELF, dir);
     }
 }
@@ -343,6 +364,29 @@ void fs__last_rights_keep_imported(struct fs *fs, uint32_t base, struct fs_depar
     const struct fs past = {.map = view.map, .extended = true, .view = true};
     keep(&(struct keeper){fs, &past, base, DEPTH_MAX}, departure);
     fs_view_close(&view);
+}
+
+/* A complete record is kept, because the inode may have gone after the format switch. */
+void fs__last_rights_recall(struct fs *fs, const struct saved_row *row)
+{
+    struct dirent entry;
+    struct inode later;
+    struct fs_last_rights rights;
+    struct buf name = {0}, acl = {0};
+    const struct keeper k = {fs, fs, 0, DEPTH_MAX};
+    if (row->key.p[0] != ROW_ENTRY || !row->present || fs__dirent_decode(row->value, &entry)) return;
+    if (fs__saved_inode(fs->map, entry.ino, row->id + 1, &later) && later.a.nlink) return;
+    if (!load(&k, entry.ino, &rights) || S_ISLNK(rights.attr.mode)) return;
+    const bool is_complete = rights.snapshot && rights.oldest <= entry.ino;
+    put_bytes(&name, fs__key_tail(row->key)); /* The map is about to change. */
+    put_bytes(&acl, rights.acl);
+    const struct fs_departure d = {fs__key_get_id(row->key), buf_slice(&name), entry.ino, 0};
+    rights.acl = buf_slice(&acl);
+    rights.snapshot = row->id;
+    keep_for_namesakes(&k, &d, rights);
+    if (!is_complete) keep_for_itself(&k, &d, rights);
+    buf_free(&name);
+    buf_free(&acl);
 }
 
 /* ---- standbys ---- */

@@ -19,6 +19,8 @@
 
 #include "fs/fs.h"
 
+struct saved_row;
+
 struct fs_last_rights {
     uint32_t snapshot;   /* It applies to this snapshot and to the earlier ones. */
     uint64_t oldest;     /* the lowest inode number whose old versions it can close */
@@ -44,6 +46,9 @@ struct slice fs__acl_of(const struct fs *fs, const struct fs_attr *inode);
 void fs__last_rights_keep(struct fs *fs, struct fs_departure departure);
 /* The same for an import that starts from the snapshot `base`, and may have changed the inode already. */
 void fs__last_rights_keep_imported(struct fs *fs, uint32_t base, struct fs_departure departure);
+/* Makes up for a deletion below LEVEL_0_14, if the row is the last entry that a snapshot has of a deleted inode. The
+ * permissions in that snapshot then count as the last ones. */
+void fs__last_rights_recall(struct fs *fs, const struct saved_row *row);
 
 /* ---- reading; the results borrow from the map ---- */
 

@@ -14,6 +14,7 @@ enum {
     STATE_SWEEP_AGAIN = 2,
     STATE_OF_VOLUMES = 4, /* Their u32 count follows. */
     STATE_MARKED = 8,     /* The retained bytes with the parity mark follow, as a u64. */
+    STATE_RECALLS = 16,
 };
 
 static const uint8_t STATE_KEY[] = {ROW_SNAPSHOT};
@@ -32,6 +33,7 @@ void fs__snapshot_state_get(const struct omap *map, struct snapshot_state *out)
     uint8_t flags = get_u8(&in);
     out->totals.sweeping = flags & STATE_SWEEPING;
     out->sweep_again = flags & STATE_SWEEP_AGAIN;
+    out->recalls = flags & STATE_RECALLS;
     out->totals.of_volumes = flags & STATE_OF_VOLUMES ? get_u32(&in) : 0;
     out->totals.retained_marked = flags & STATE_MARKED ? get_u64(&in) : 0;
     out->cursor_bytes = in.bad ? 0 : min_u64(reader_left(&in), sizeof out->cursor.p);
@@ -46,7 +48,7 @@ void fs__snapshot_state_put(struct omap *map, const struct snapshot_state *state
     put_u32(&row, state->totals.last_id);
     put_u64(&row, state->totals.retained);
     put_u8(&row, (state->totals.sweeping ? STATE_SWEEPING : 0) | (state->sweep_again ? STATE_SWEEP_AGAIN : 0) |
-                     (state->totals.of_volumes ? STATE_OF_VOLUMES : 0) |
+                     (state->totals.of_volumes ? STATE_OF_VOLUMES : 0) | (state->recalls ? STATE_RECALLS : 0) |
                      (state->totals.retained_marked ? STATE_MARKED : 0));
     if (state->totals.of_volumes) put_u32(&row, state->totals.of_volumes);
     if (state->totals.retained_marked) put_u64(&row, state->totals.retained_marked);
@@ -69,6 +71,13 @@ void fs__retained_add(struct omap *map, int64_t bytes, bool marked)
     state.totals.retained += (uint64_t)bytes;
     if (marked) state.totals.retained_marked += (uint64_t)bytes;
     fs__snapshot_state_put(map, &state);
+}
+
+void fs_snapshots_upgrade(struct fs *fs)
+{
+    struct snapshot_state state = {.totals = fs_snapshot_totals(fs), .recalls = true};
+    state.totals.sweeping = true;
+    if (state.totals.count) fs__snapshot_state_put(fs->map, &state);
 }
 
 bool fs_snapshots_retirable(const struct fs *fs)

@@ -43,6 +43,9 @@ int fs_snapshot_create(struct fs *fs, struct fs_snapshot *snapshot);
 int fs_snapshot_delete(struct fs *fs, uint32_t id);
 /* Changes the kind of an existing snapshot and, unless `name` is empty, its name. The name must be valid and unused. */
 void fs_snapshot_relabel(struct fs *fs, uint32_t id, uint8_t kind, struct slice name);
+/* Call this on reaching LEVEL_0_14. fs_sweep() then gives the inodes that are already gone their last permissions
+ * (last_rights.h), as far as the snapshots know them. */
+void fs_snapshots_upgrade(struct fs *fs);
 /* Must be called after fs->map has been replaced. `fs` must then keep its address. */
 void fs_snapshots_load(struct fs *fs);
 

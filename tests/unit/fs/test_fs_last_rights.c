@@ -525,6 +525,104 @@ static void test_the_previous_level_keeps_nothing(void **state)
     assert_int_equal(rows_of(&source), 0);
 }
 
+/* ---- what was deleted before the format switch ---- */
+
+static void switch_format(struct fs *fs)
+{
+    fs->level = LEVEL_0_14;
+    fs_snapshots_upgrade(fs);
+}
+
+static void sweep(struct fs *fs)
+{
+    while (fs_unswept(fs)) fs_sweep(fs);
+}
+
+static void drop_all(const char *const *paths)
+{
+    for (; *paths; paths++) drop(*paths);
+}
+
+static void test_the_switch_closes_what_a_later_snapshot_shows_as_closed(void **state)
+{
+    static const char *const closed[] = {"mode", "acl", "saved", "moved", "a/f", NULL};
+    source.level = LEVEL_0_13;
+    make_dir("a", OPEN);
+    for (const char *const *path = closed; *path; path++) make_file(*path, OPEN);
+    make_file("open", OPEN);
+    const uint32_t first = take(&source);
+    set_mode("mode", PRIVATE);
+    deny_stranger("acl");
+    save("saved", PRIVATE);
+    make_dir("p", PRIVATE);
+    make_dir("p/q", OPEN);
+    move("moved", "p/q/moved");
+    set_mode("a", PRIVATE);
+    const uint32_t second = take(&source);
+    drop_all((const char *[]){"mode", "acl", "saved", "p/q/moved", "p/q", "p", "a/f", "a", "open", NULL});
+    make_file("saved", OPEN);
+    const uint32_t third = take(&source);
+    drop("saved");
+    switch_format(&source);
+    forget(&source, second);
+    for (const char *const *path = closed; *path; path++) {
+        if (verdict(&source, first, STRANGER, *path) != 0) fail_msg("%s is open", *path);
+        assert_int_equal(verdict(&source, first, OWNER, *path), 1);
+    }
+    assert_int_equal(verdict(&source, first, COLLEAGUE, "acl"), 1);
+    assert_int_equal(verdict(&source, first, STRANGER, "open"), 1);
+    assert_int_equal(verdict(&source, third, STRANGER, "saved"), 1);
+}
+
+static void test_the_switch_keeps_the_latest_of_equal_namesakes(void **state)
+{
+    uint32_t open[2];
+    source.level = LEVEL_0_13;
+    for (unsigned i = 0; i < 2; i++) {
+        save("g", OPEN);
+        open[i] = take(&source);
+        save("g", PRIVATE);
+        take(&source);
+    }
+    drop("g");
+    switch_format(&source);
+    sweep(&source);
+    for (unsigned i = 0; i < 2; i++) assert_int_equal(verdict(&source, open[i], STRANGER, "g"), 0);
+}
+
+static void test_a_deletion_just_after_the_switch_keeps_its_record(void **state)
+{
+    source.level = LEVEL_0_13;
+    make_file("g", OPEN);
+    make_file("reopened", OPEN);
+    const uint32_t first = take(&source);
+    set_mode("reopened", PRIVATE);
+    take(&source);
+    switch_format(&source);
+    make_dir("p", PRIVATE);
+    move("g", "p/g");
+    set_mode("reopened", OPEN);
+    drop_all((const char *[]){"p/g", "reopened", NULL});
+    sweep(&source);
+    assert_int_equal(verdict(&source, first, STRANGER, "g"), 0);
+    assert_int_equal(verdict(&source, first, STRANGER, "reopened"), 1);
+}
+
+static void test_the_switch_adds_nothing_for_what_was_never_closed(void **state)
+{
+    source.level = LEVEL_0_13;
+    make_dir("a", OPEN);
+    make_file("a/f", OPEN);
+    make_file("g", PRIVATE);
+    take(&source);
+    save("a/f", OPEN);
+    take(&source);
+    drop_all((const char *[]){"a/f", "a", "g", NULL});
+    switch_format(&source);
+    sweep(&source);
+    assert_int_equal(rows_of(&source), 0);
+}
+
 /* ---- random histories ---- */
 
 static const char *const PATHS[] = {"a", "b", "f", "g", "a/a", "a/f", "a/g", "b/a", "b/f", "a/a/f", "b/a/f"};
@@ -559,9 +657,11 @@ static void copy_and_compare(uint64_t seed)
     }
 }
 
+static uint64_t seed_count(void) { return getenv("QFS_SEEDS") ? strtoull(getenv("QFS_SEEDS"), NULL, 0) : SEEDS; }
+
 static void test_no_removal_opens_anything(void **state)
 {
-    const uint64_t seeds = getenv("QFS_SEEDS") ? strtoull(getenv("QFS_SEEDS"), NULL, 0) : SEEDS;
+    const uint64_t seeds = seed_count();
     unsigned checked = 0;
     for (uint64_t seed = 1; seed <= seeds; seed++) {
         struct prng rng;
@@ -591,6 +691,49 @@ static void test_no_removal_opens_anything(void **state)
     assert_true(checked > seeds);
 }
 
+/* Odd seeds replace directories during the history, and even ones delete them at its end. The switch does not find a
+ * namesake whose directory has both replaced another one and been deleted. */
+static void test_the_switch_finds_what_the_last_snapshot_knew(void **state)
+{
+    unsigned checked = 0;
+    for (uint64_t seed = 1; seed <= seed_count(); seed++) {
+        struct prng rng;
+        uint32_t before[STEPS + 2] = {0};
+        prng_seed(&rng, seed);
+        source.level = LEVEL_0_13;
+        for (unsigned step = 0; step < STEPS; step++) {
+            const char *path = PATHS[prng_below(&rng, PATH_COUNT)], *other = PATHS[prng_below(&rng, PATH_COUNT)];
+            const bool is_directory = path[strlen(path) - 1] < 'f';
+            const uint32_t mode = prng_chance(&rng, 25) ? PRIVATE : OPEN;
+            const uint64_t choice = prng_below(&rng, 100);
+            if (choice < 40)
+                try_make(path, is_directory ? S_IFDIR | mode : S_IFREG | mode);
+            else if (choice < 55)
+                try_chmod(path, mode);
+            else if (choice >= 92 || (is_directory && seed % 2 == 0))
+                take(&source);
+            else if (choice < 75 && is_directory == (other[strlen(other) - 1] < 'f'))
+                try_move(path, other);
+            else
+                try_remove(path);
+        }
+        const uint32_t last = take(&source);
+        for (uint32_t id = 1; id < last; id++) before[id] = closed_paths(&source, id);
+        for (unsigned i = PATH_COUNT; i-- > 0;)
+            if (seed % 2 == 0 || !find(&source, PATHS[i]).is_directory) try_remove(PATHS[i]);
+        switch_format(&source);
+        forget(&source, last);
+        for (uint32_t id = 1; id < last; id++) {
+            const uint32_t opened = before[id] & ~closed_paths(&source, id);
+            if (opened) fail_msg("seed %d: %s is open in %u", (int)seed, PATHS[__builtin_ctz(opened)], id);
+            checked += before[id] != 0;
+        }
+        teardown(state);
+        setup(state);
+    }
+    assert_true(checked > seed_count());
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(test_##name, setup, teardown)
 
 int main(void)
@@ -614,7 +757,12 @@ int main(void)
         TEST(the_rights_go_with_the_last_snapshot_that_has_the_file),
         TEST(an_entry_with_too_many_records_is_closed),
         TEST(the_previous_level_keeps_nothing),
+        TEST(the_switch_closes_what_a_later_snapshot_shows_as_closed),
+        TEST(the_switch_keeps_the_latest_of_equal_namesakes),
+        TEST(a_deletion_just_after_the_switch_keeps_its_record),
+        TEST(the_switch_adds_nothing_for_what_was_never_closed),
         TEST(no_removal_opens_anything),
+        TEST(the_switch_finds_what_the_last_snapshot_knew),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

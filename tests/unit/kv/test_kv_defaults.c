@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 
 #include "fs/accounts/account.h"
+#include "fs/snapshots/last_rights.h"
 #include "fs/snapshots/omitted.h"
 #include "kv/lock/table.h"
 #include "kv/store/query.h"
@@ -236,6 +237,45 @@ static void test_a_renamed_volume_hides_only_the_prefixes_that_it_had(void **sta
     kv__store_free(st);
 }
 
+/* ---- the format switch ---- */
+
+static void ignore_outcome(void *arg, uint32_t pos, enum kv__outcome what, enum kv_code code, const struct kv_reply *r)
+{
+}
+
+static void apply_at(struct kv__store *st, enum format_level level)
+{
+    struct kv__batch batch = {0};
+    struct buf op = {0};
+    kv_op_encode(&(struct kv_op){.code = KV_SESSION_OPEN}, &op, NULL);
+    kv__batch_add(&batch, &(struct kv__record){0, 0, 0, buf_slice(&op)});
+    kv__batch_stamp(&batch, 1, 0);
+    kv__batch_set_version(&batch, level);
+    assert_int_equal(kv__store_apply(st, st->local.applied + 1, blob_slice(batch.blob)), 0);
+    kv__batch_free(&batch);
+    buf_free(&op);
+}
+
+static void test_the_switch_records_the_rights_of_a_file_that_is_gone(void **state)
+{
+    struct kv__store *st = kv__store_new(&(struct kv__store_cb){.outcome = ignore_outcome});
+    const struct fs_ctx ctx = {0};
+    const struct slice name = slice_str("file");
+    struct fs_attr file;
+    struct fs_last_rights rights;
+    apply_at(st, LEVEL_0_13);
+    assert_int_equal(fs_mknod(&st->fs, &ctx, FS_ROOT_INO, name, S_IFREG | S_IROTH, 0, (struct slice){0}, &file), 0);
+    assert_int_equal(fs_snapshot_create(&st->fs, &(struct fs_snapshot){.name = slice_str("open")}), 0);
+    assert_int_equal(fs_setattr(&st->fs, &ctx, file.ino, FS_SET_MODE, &(struct fs_attr){.mode = S_IRUSR}, NULL), 0);
+    assert_int_equal(fs_snapshot_create(&st->fs, &(struct fs_snapshot){.name = slice_str("closed")}), 0);
+    assert_int_equal(fs_unlink(&st->fs, &ctx, FS_ROOT_INO, name, false), 0);
+    apply_at(st, LEVEL_0_14);
+    while (fs_unswept(&st->fs)) fs_sweep(&st->fs);
+    assert_true(fs__last_rights_of(&st->fs, file.ino, &rights));
+    assert_int_equal(rights.attr.mode, S_IFREG | S_IRUSR);
+    kv__store_free(st);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(test_##name, setup, teardown)
 
 int main(void)
@@ -250,6 +290,7 @@ int main(void)
         TEST(a_name_that_was_always_closed_opens_nothing),
         TEST(an_omitted_volume_has_attributes_but_no_listing),
         TEST(a_renamed_volume_hides_only_the_prefixes_that_it_had),
+        TEST(the_switch_records_the_rights_of_a_file_that_is_gone),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
