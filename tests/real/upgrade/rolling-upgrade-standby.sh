@@ -2,31 +2,50 @@
 # limit: 600
 # release: 0.13.0
 # A source and its standby are upgraded from the previous release in either order, whether the standby follows or the
-# source pushes. Copies arrive at each step, without a new token or a comparison.
+# source pushes. Copies arrive at each step, without a new token or a comparison. A standby runs the schedules of volumes
+# and turns parity on when all of its members are upgraded, whichever release the source has.
 # shellcheck source=tests/real/lib/pairs.sh
 . "$TOP/tests/real/lib/pairs.sh"
 old=$("$TOP/tests/real/old/build.sh" 0.13.0) new=$QFS
-declare -A program=([home]=$old [early]=$old [late]=$old [pushed]=$old)
+declare -A program=([home]=$old [early]=$old [late]=$old [late2]=$old [pushed]=$old)
 on() { QFS=${program[$1]} as_host "$@" --dir "$SITES/$1"; }
 all_arrive() {
     local name
-    head -c 300K /dev/urandom >home/mnt/file
+    head -c 300K /dev/urandom | tee home/mnt/{db,films}/file >home/mnt/file
     on home snapshot create
     on home standby sync --timeout 2m
-    for name in early late pushed; do until_ok 30 cmp home/mnt/file $name/mnt/latest/file; done
+    for name in early late pushed; do
+        until_ok 30 cmp home/mnt/file $name/mnt/latest/file
+        for volume in db films; do cmp home/mnt/file $name/mnt/latest/$volume/file; done
+        on $name snapshot list --volume /db >history
+        if has_switched $name; then
+            grep daily- history
+            cmp home/mnt/db/first $name/mnt/latest/db/.snapshots/daily-*/first
+            expect 0 '^parity: on for volumes' on $name parity
+        else
+            refute grep daily- history
+            expect 0 '^parity: off' on $name parity
+        fi
+    done
+    C=$SITES/late agree
 }
 has_switched() { on "$1" status --json | grep '"format_level": "0.14.0"'; }
 
 for name in home pushed; do site $name init; done
+on home volume create /films --parity
+on home volume create /db --no-scheduled-snapshots
+on home snapshot schedule --volume /db --daily 1
+echo first >home/mnt/db/first
 for name in early late; do site $name init --standby "$(token home)"; done
+site late2 join "$(on late token create)"
 on home standby push "$(on pushed standby demote --force)"
 all_arrive
-for name in early home late pushed; do
+for name in early late home late2 pushed; do
     say "$name is upgraded"
     on $name down
     program[$name]=$new
     on $name up
-    until_ok 30 has_switched $name
+    [ $name = late ] || until_ok 30 has_switched $name
     all_arrive
 done
 never_compared
