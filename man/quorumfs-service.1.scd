@@ -64,9 +64,10 @@ A service is a set of systemd units that run on whichever machine has their volu
 	How long *add*, *start*, *stop* and *move* wait for the units. The default is 10m. If the time runs out, the cluster
 	still carries out the request.
 
-*service contend* _NAME_ [*--clean-up*]
+*service contend* _NAME_ [*--clean-up* | *--cover*]
 	The program of quorumfs-volume@_NAME_.service. On SIGHUP, it replaces itself with the installed program, and its
-	service keeps running. With *--clean-up*, it kills what a crashed contender has left.
+	service keeps running. With *--clean-up*, it kills what a crashed contender has left. With *--cover*, it only
+	protects the mount point against writes, which quorumfs-cover@_NAME_.service does early in each boot.
 
 *service suspend* [*--force*]
 	Unmount, stop the node, and keep both from starting at boot. The machine stays a member.

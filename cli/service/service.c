@@ -13,7 +13,7 @@ enum { DEFAULT_WAIT_MS = 10 * 60 * 1000, NAME_BYTES_MAX = 200 };
 struct service_args {
     struct tie_request tie;
     const char *host;
-    bool force, json, cleans_up;
+    bool force, json, cleans_up, covers;
 };
 
 static const char *take_address(void *addresses, const char *value)
@@ -40,6 +40,7 @@ static const struct option_row options[] = {
     {"--force", OPTION_ON, FIELD(force),
      "unmount even if programs use the mount; it loses its unsaved changes and kept pages", .verbs = "suspend"},
     {"--clean-up", OPTION_ON, FIELD(cleans_up), "kill what a crashed contender has left running", .verbs = "contend"},
+    {"--cover", OPTION_ON, FIELD(covers), "only protect the mount point against writes", .verbs = "contend"},
     OPTION_CLUSTER_ROWS(FIELD(tie.cluster), .verbs = "add list start stop move"),
     OPTION_IDENTITY,
     {0},
@@ -110,6 +111,7 @@ int cmd_service(int argc, char **argv)
     if (verb != ADD && parsed.count > 1) return options_refuse_operand(&parsed, 1);
     if (verb == SUSPEND) return setup_suspend(args.force);
     if (verb == RESUME) return setup_resume();
+    if (args.covers) return tie_cover(name);
     if (verb == CONTEND) return args.cleans_up ? service_clean_up(name) : service_contend(name);
     if (verb != ADD && verb != REMOVE) return run_order(&args, verb, name);
     if (!is_instance(name))

@@ -469,3 +469,13 @@ int tie_remove(const char *name)
     free(point);
     return code;
 }
+
+int tie_cover(const char *name)
+{
+    char resolved[PATH_MAX];
+    char *point = setting_of(name, MOUNTPOINT);
+    const int err = service_resolve_point(point, resolved) ? bare_point_cover(resolved) : -ENOENT;
+    free(point);
+    if (!err || err == -ENOENT) return EXIT_OK;
+    return fail(EXIT_FAILED, "cannot protect the mount point %s: %s", resolved, err_text(err));
+}

@@ -20,8 +20,10 @@ struct tie_request {
     uint64_t wait_ms;
 };
 
-/* Both print their errors and return exit codes. They can be repeated. */
+/* These print their errors and return exit codes. They can be repeated. */
 int tie_add(const struct tie_request *request);
 int tie_remove(const char *name);
+/* It leaves a missing mount point to the contender, because the filesystem above it may be mounted later. */
+int tie_cover(const char *name);
 
 #endif

@@ -1,6 +1,7 @@
 # The services. debian/rules says which of them the package enables, and ../common.sh which of them an upgrade restarts.
 units = [
   'quorumfs.service',
+  'quorumfs-cover@.service',
   'quorumfs-kv.service',
   'quorumfs-mounts.service',
   'quorumfs-notify.service',

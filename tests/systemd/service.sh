@@ -68,9 +68,20 @@ expect 0 '^yes$' on 1 "redis-cli get kept"
 expect 0 '"writeback": true' on 1 "quorumfs stats --json /var/lib/postgresql"
 
 say "a machine that waits finishes its boot, stops at once, and cannot start the service"
+cat >"$WORK/host2/etc/systemd/system/early.service" <<'END'
+[Unit]
+Before=network-online.target quorumfs-volume@redis.service
+[Service]
+Type=oneshot
+ExecStart=-sh -c 'touch /var/lib/redis/early 2>/run/early'
+[Install]
+WantedBy=multi-user.target
+END
+on 2 "systemctl enable --quiet early"
 power_off 2
 boot 2
 expect 0 '^running$' on 2 "timeout 60 systemctl is-system-running --wait"
+expect 0 "No space" on 2 "cat /run/early"
 for name in postgresql "${unit[@]}"; do expect 1 dependency on 2 "systemctl start $name"; done
 expect 1 "No space" on 2 "touch /var/lib/redis/dump.rdb"
 on 2 "dpkg-reconfigure -f noninteractive redis-server postgresql-common >/dev/null 2>&1"

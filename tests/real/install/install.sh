@@ -102,7 +102,7 @@ expect 0 'libarchive13.*libmicrohttpd12' dpkg-deb --field quorumfs.deb Depends #
 quietly dpkg --no-triggers --path-include='*' -i quorumfs.deb
 has_files "" /usr
 works /usr
-expect 0 '^$' systemd-analyze verify --recursive-errors=no quorumfs.service quorumfs-{kv,mounts,provisioner,volume@db}.service quorumfs-volume-plugin.{service,socket}
+expect 0 '^$' systemd-analyze verify --recursive-errors=no quorumfs.service quorumfs-{cover@db,kv,mounts,provisioner,volume@db}.service quorumfs-volume-plugin.{service,socket}
 expect 0 enabled systemctl is-enabled quorumfs-mounts.service
 expect 1 disabled systemctl is-enabled quorumfs.service
 
