@@ -83,12 +83,10 @@ sort. With only *--where* or *--columns*, it copies the selected rows in their o
 The first three options may be repeated. Put a name that contains a comma in double quotes.
 
 Figures are printed as by the reducers of the same names, and a sum cannot overflow. Empty cells are left out. If a
-group has no other cells, its sum is 0 and its minimum, maximum and mean are empty. A row with one unreadable cell is bad
-as a whole.
+group has no other cells, its sum is 0 and its minimum, maximum and mean are empty.
 
-*min* and *max* also take *Times* and columns with a *--type*, and print such cells as they were written. A column
-may mix dates with counts since 1970, such as 1717143300, if all counts have the same unit. Any other number among
-dates fails the job.
+*min* and *max* also take *Times* and columns with a *--type*, and print such cells as they were written. Without a
+type, a mixture of dates and numbers fails the job.
 
 The cells of the result are separated by TABs, and quoted as described under *JOINS*. Its columns have names such as
 town, count and sum\_units. The result begins with these names if you give *--output-header*, or both *--header* and
@@ -97,9 +95,7 @@ town, count and sum\_units. The result begins with these names if you give *--ou
 ## A summary of joined rows
 
 With *--with* and *--on*, a summary groups the rows that a join would write; see *JOINS*. *--by* and *--compute* name the
-columns of those rows, while *--where* applies to the input. For example, this sums the orders of each shop's town:
-
-	\--input orders.csv --with shops.csv --on shop --by town --compute sum:amount
+columns of those rows, while *--where* applies to the input.
 
 The other table must fit into three quarters of *--memory*, and each of its rows must have the right number of fields.
 Otherwise the job is refused; use *--app join*, and summarize after *--then*. If a cell of the other table is
@@ -164,7 +160,7 @@ summary, a join, sorted groups and the mapper identity compare in Unicode's form
 :[ *Result*
 |  Spaces around a key
 :  They are dropped, unless they are inside its quotes.
-|  Oslo and OSLO, or 1 and 01
+|  Oslo, OSLO and Oslo., or 1 and 01
 :  These are different keys. With a *--type*, equal numbers or times are one key.
 |  A separator inside quotes, without *--input-format csv*
 :  The job fails if it uses that field.
@@ -184,19 +180,15 @@ A bad row fails a job that uses columns, unless *--skip-bad* leaves it out.
 |  A separator after the last column
 :  It is ignored if every row has one.
 |  A last row with a label such as Total
-:  It is bad if it could distort the result. That is so if this job or a later one of the chain could add it to other rows. It is also so in a sort with *--limit*, unless that sorts by the column with the label.
-|  A NUL
-:  The row is bad.
-|  A cell that the job uses is not UTF-8, or is not the number or time that the job needs
+:  It is bad if the job or its chain could add it to other rows, or if it could displace a row within *--limit*.
+|  A NUL, or a used cell that is not UTF-8 or not the number or time that the job needs
 :  The row is bad.
 |  A blank line, or an empty row of a spreadsheet
 :  It is not bad.
-|  The header appears again as a row, in a table with several columns
-:  That row is left out. If all names are numbers, it might be data, so the job fails.
-|  The header appears again as a row, in a table with one column
-:  The row might be data, so the job fails unless the column has a *--type*. With the type text, the row is data. With another type, it is left out.
-|  A row repeats the header's names in another order or letter case, in a table with several columns
-:  The job fails.
+|  The header again, in a table with several columns
+:  That row is left out. The job fails if all names are numbers, or if their order or letter case differs.
+|  The header again, in a table with one column
+:  The job fails without a *--type*. With the type text, the row is data. With another type, it is left out.
 |  Files with different headers
 :  The job fails, unless it selects its columns by name.
 |  Only empty files, with *--header*
@@ -205,8 +197,8 @@ A bad row fails a job that uses columns, unless *--skip-bad* leaves it out.
 ## Types
 
 *--type* applies to keys, sort keys, conditions, periods, *distinct*, *min* and *max*. A _FORMAT_ has the conversions of
-*strptime*(3), except %Z, %s, %n, %t and weeks. After a point, comma or colon, %f reads a fraction of a second, which a cell may
-omit. If the format has a day or month but no year, the year follows it after an @.
+*strptime*(3), except %Z, %n, %t and weeks, and %s must stand alone. After a point, comma or colon, %f reads a fraction of
+a second, which a cell may omit. If the format has a day or month but no year, the year follows it after an @.
 
 A cell must have all four digits of %Y, and both digits of conversions that touch, as in %m%d. A period needs a
 _FORMAT_ that has its day or month.
@@ -232,6 +224,8 @@ In a join, *--type price=number* applies to each table that has a column named p
 :  'ts=time:%d.%m.%Y %H:%M %z'
 |  2022-07
 :  month=time:%Y-%m
+|  0 and 2024053108, as seconds since 1970
+:  ts=time:%s
 |  Jan 9 15:11:00, as in syslog
 :  '1=time:%b %d %T@2024'
 |  2024-12-31 08:15:00.25 ET
@@ -239,14 +233,8 @@ In a join, *--type price=number* applies to each table that has a column named p
 
 ## Chains
 
-You need not describe a table again after *--then*. If the later job is built in and selects columns, it takes these
-from the job before it:
-
-- the format of the rows, if that job has copied them;
-- the header, if the later job names a column;
-- the type of each column that was copied or is a key.
-
-It takes none of them if it has its own *--input-format* or *--field-separator*.
+A built-in job after *--then* that selects columns inherits the header, the format of copied rows, and the types of
+copied columns and keys. Its own *--input-format* or *--field-separator* prevents that.
 
 ## JSON Lines
 
@@ -256,8 +244,8 @@ also matches a member whose own name has the dots. Names are case-sensitive, and
 Strings are decoded, numbers keep their digits, and arrays and objects are their text. So are NaN and Infinity, which Python
 writes. Null and absent members are empty. A string such as "12.5" counts as a number, but the rules of *Numbers* do not apply.
 
-A line is bad if it is not one valid object, has one of the job's paths twice, or nests more than 256 levels. Blank lines are
-ignored. If no line has one of the job's paths, the job fails, because the path is probably mistyped. If the path may
+A line is bad if it is not one valid object, has one of the job's paths twice, or nests more than 256 levels.
+If no line has one of the job's paths, the job fails, because the path is probably mistyped. If the path may
 really be absent, add *--where* _PATH_*!=*. That selects the lines that have the path, and the job then only warns if
 there are none. It also only warns if your conditions on other paths have dropped every row. Convert an array or
 indented JSON with *jq -c*.
@@ -279,10 +267,8 @@ applies to the input. Quote it for the shell, and put a name that contains an op
 :  The cell is compared as a key, or by its *--type*.
 |  town=
 :  Only an empty cell matches.
-|  n=100000 with the cell 1e+05
-:  It matches.
-|  n=5 with the cell 5.0 or 5e0
-:  Without a *--type*, the job fails unless another condition drops the row.
+|  n=5, without a *--type*
+:  The cell 5e+00 matches. 5.0 or 5e0 fails the job, unless another condition drops the row.
 |  n<5, and likewise <=, > and >=
 :  It compares numbers or *Times*, or by the *--type*. An empty cell fails it.
 |  n<5 with other text
@@ -304,25 +290,15 @@ Conditions, periods, *min*, *max* and the sort option t read these times without
 :  It is the time of day.
 |  Z, -03, +02:00 or CEST after that
 :  It is the zone. The default is UTC.
-|  20240531081500
-:  It is a date with its time of day.
 |  1717143300, also with 3, 6 or 9 more digits
-:  It is the seconds since 1970, or with more digits the milliseconds, microseconds or nanoseconds. The length tells the unit for the years 1973 to 2286. 0 is the start of 1970.
+:  It is the seconds, milliseconds, microseconds or nanoseconds since 1970, for the years 1973 to 2286.
 |  Two numbers
-:  They are compared as plain numbers, whatever their units. Only the sort option t converts them.
-|  The date 240531, or the zone CST, ET or Europe/Paris
-:  The time is uncertain, so the row is bad. Give a _FORMAT_ or _ZONE_; see *Types*.
-|  A date where a time of day is needed
+:  They are compared as plain numbers. Only the sort option t converts them.
+|  Other text or numbers, or a date where a time of day is needed
 :  The row is bad.
-|  A column that mixes units, such as seconds and milliseconds
-:  The job fails.
-|  Only numbers like 2024053108, which may be dates with an hour
-:  The job fails.
-|  A field such as -10 after a time, which may be a zone or an amount
-:  The row is bad.
-|  A field such as +2 after every time
-:  The job fails. Write a zone with two digits, as in +02.
-|  A number follows each time, and only some of these numbers could be zones, as with +02 and +25
+|  2024053108, or a zone such as CST, +2 or -10
+:  It has several meanings, so the job fails without a _FORMAT_.
+|  Seconds beside milliseconds, or the zone +02 beside the amount +25
 :  The job fails.
 
 If spaces divide the fields, a time can span several of them, as in 2024-05-31 08:15:00 +0200. Name only its first
@@ -334,23 +310,19 @@ With the mappers sort and identity, *--sort-key* takes _NAME_[,_NAME_][:_OPTS_].
 in another position, the key 2 is ambiguous, and is refused. Write 2,2 for the second column, or 2:r to sort by the
 named one in reverse.
 
-Without options or with r alone, a column sorts by its *--type*. Without a type, the cells decide the order, as this
-table shows. That applies to a column that you give by its name, and to a field of JSON Lines.
+Without options or with r alone, a column sorts by its *--type*. Without a type, the cells of a named column or
+of a field of JSON Lines decide the order:
 
 [[ *Cells*
 :[ *Result*
-|  Only numbers, only dates, or only times such as 9:55
+|  Only numbers, only dates, or only times of one width such as 09:55
 :  They sort by value.
 |  Only text
 :  It sorts in byte order.
-|  Amounts that are no numbers, such as (500) and 9 kg
-:  The job fails if the column has nothing else, or with *--limit*.
-|  Several of these kinds, or of currency signs
-:  The job fails, and names two cells and a *--type*.
+|  Several of these kinds or currency signs, or a cell such as 9 kg, (500) or 12/31/2023
+:  The job fails, and names a *--type*.
 |  Empty cells
 :  They come last, also with r.
-|  A date such as 12/31/2023
-:  The row is bad.
 
 The options n and g read only numbers, and t only times. A cell without any digit, such as n/a, sorts after those
 values. An unreadable cell that has a digit makes its row bad. The option b compares text.
@@ -381,18 +353,15 @@ makes its row bad. Without it, an ambiguous number fails the job, even with *--s
 :[ *Result*
 |  2,5 or 1,234.5
 :  It has one meaning, and is read.
-|  1,234
-:  It is ambiguous.
-|  1.234 in a column with a decimal comma
+|  1,234, and 1.234 in a column with a decimal comma
 :  It is ambiguous.
 |  1.234 in a file with semicolons, or if the job reads a decimal comma anywhere
 :  It is ambiguous, unless its column has a number such as 2.5.
 |  5% or $5
 :  It is 5. The job fails if the numbers that it uses from one column differ in such a sign.
 
-An ambiguous number stays ambiguous if a job merely copies it. A later job that reads it as a number then fails in
-the same way, whether it is in the same chain or reads the saved result. The counter table\_numbers\_in\_doubt marks
-such a result.
+A job that copies a table with semicolons or decimal commas sets the counter table\_numbers\_in\_doubt. In its result,
+1.234 is always ambiguous.
 
 # OUTPUT
 

@@ -159,7 +159,8 @@ static bool is_refused(struct sorting *s)
     if (!s->collator.problem.n) return x->failed;
     buf_clear(&x->rows->problem);
     buf_printf(&x->rows->problem, "%s%s", (const char *)s->collator.problem.p,
-               x->c->skip ? "" : "; --skip-bad N leaves such records out");
+               x->c->skip || s->collator.is_ambiguous ? "" : "; --skip-bad N leaves such records out");
+    x->rows->is_ambiguous |= s->collator.is_ambiguous;
     buf_clear(&s->collator.problem);
     return mr__context_refuse_row(x);
 }

@@ -13,14 +13,14 @@
 
 #define INLINE static inline __attribute__((always_inline))
 
-enum { HEAD_DATE = 1, HEAD_CLOCK, HEAD_ZERO = 0x80, HEAD_TEXT = 0xf0, HEAD_EMPTY };
+enum { HEAD_DATE = 1, HEAD_ZERO = 0x80, HEAD_TEXT = 0xf0, HEAD_EMPTY };
 
 /* How far the first byte of a number is from HEAD_ZERO. Between TINY and HUGE, it counts the places before the point.
  */
 enum { STEP_TINY = 1, STEP_BELOW_ONE = 40, STEP_HUGE = 100, STEP_INFINITE };
 
-#define FORM_NUMBER      3U /* Other forms of MR_TRAIT_KIND are the first two heads and the code points of signs. */
-#define FORM_TEXT        4U
+#define FORM_NUMBER      3U /* Other forms of MR_TRAIT_KIND are HEAD_DATE and the code points of signs. */
+#define FORM_TEXT        4U /* Those of times of day follow it. */
 #define UNIT_LETTERS_MAX 3U /* as in MiB */
 #define TIME_BYTES       5U /* hold twice the minutes of 10,400 years, or the nanoseconds of a minute */
 
@@ -55,7 +55,7 @@ INLINE void put_number(struct buf *out, const struct decimal *d, bool is_reverse
     out->n = (size_t)(to - out->p);
 }
 
-INLINE void put_time(struct buf *out, uint8_t head, const struct mr_time *time, bool is_reversed)
+INLINE void put_time(struct buf *out, const struct mr_time *time, bool is_reversed)
 {
     const unsigned shift = 8 * (sizeof(uint64_t) - TIME_BYTES);
     const int64_t minute = 60 * (int64_t)NS_PER_S;
@@ -63,7 +63,7 @@ INLINE void put_time(struct buf *out, uint8_t head, const struct mr_time *time, 
     uint64_t minutes = (uint64_t)(time->minutes + time->ns / minute);
     buf_reserve(out, 1 + 2 * sizeof(uint64_t));
     uint8_t *to = out->p + out->n;
-    *to = head;
+    *to = HEAD_DATE;
     store_be64(to + 1, ((2 * minutes + (ns != 0)) ^ flip) << shift);
     store_be64(to + 1 + TIME_BYTES, (ns ^ flip) << shift);
     out->n += 1 + (ns ? 2 * TIME_BYTES : TIME_BYTES);
@@ -76,7 +76,7 @@ void mr__collate_number(struct buf *out, const struct decimal *number, bool is_r
 
 void mr__collate_time(struct buf *out, const struct mr_time *time, bool is_reversed)
 {
-    put_time(out, HEAD_DATE, time, is_reversed);
+    put_time(out, time, is_reversed);
 }
 
 void mr__collate_text(struct buf *out, struct slice text, bool is_reversed)
@@ -137,22 +137,16 @@ static uint32_t put_written_number(struct collator *c, struct slice cell, bool i
 static uint32_t put_written_time(struct collator *c, uint32_t use, uint32_t flags, struct slice cell)
 {
     struct mr_time time;
-    uint8_t head = HEAD_DATE;
     enum mr_time_fault fault = mr__time_read(cell, c->rest.p ? &c->rest : NULL, &time);
-    if (fault == MR_TIME_UNKNOWN && (fault = mr__clock_read(cell, c->rest.p ? &c->rest : NULL, &time)) == 0)
-        head = HEAD_CLOCK;
-    if (time.form != MR_TIME_TEXT || time.suffix) fault = mr__forms_note_time(&c->forms, use, fault, &time, cell);
     if (!fault) {
-        put_time(&c->out, head, &time, flags & SORT_REVERSE);
-        return head;
+        mr__forms_note_time(&c->forms, use, &time, cell);
+        put_time(&c->out, &time, flags & SORT_REVERSE);
+        return HEAD_DATE;
     }
-    bool is_text = fault == MR_TIME_UNKNOWN || fault == MR_TIME_CUT || fault == MR_TIME_AMBIGUOUS;
-    if (flags & SORT_TIME ? has_digit(cell) : !is_text || mr__looks_like_date(cell))
-        mr__collator_refuse(c, cell, mr__time_fault_text(fault),
-                            fault == MR_TIME_AMBIGUOUS ? ", or sort plain numbers with the option n"
-                            : flags & SORT_TIME        ? "; convert it"
-                                                : "; give its format, as in --type NAME=time:%m/%d/%Y, or compare text "
-                                                  "with the option b, as in NAME:b");
+    if (flags & SORT_TIME ? !has_digit(cell) : fault != MR_TIME_BAD_CLOCK && fault != MR_TIME_BAD_ZONE) return 0;
+    mr__collator_refuse(c, cell, mr__time_fault_text(fault),
+                        fault == MR_TIME_UNKNOWN ? "; give its format, as in --type NAME=time:%H:%M" : "");
+    c->is_ambiguous = mr__time_needs_format(fault);
     return 0;
 }
 
@@ -169,13 +163,20 @@ static bool looks_like_amount(struct collator *c, struct slice cell)
     return mr__is_number(number);
 }
 
-/* Other text shows that 3M is a name. That is not enough where --limit hides the rest of the order. */
+/* Times of day and durations have the order of their texts if their marks have the same places. Returns a form for
+ * those places, or 0 if the time has other characters, as 9:55 pm does. */
+static uint32_t form_of_clock(struct slice time)
+{
+    size_t hours = mr__find(time, ':');
+    for (size_t i = 0; i < time.n; i++)
+        if (hours == time.n || !(isdigit(time.p[i]) || (time.p[i] && strchr(":.,", time.p[i])))) return 0;
+    return (uint32_t)(FORM_TEXT + 4 * hours + 2 * mr__count(time, ':') + mr__count(time, ','));
+}
+
 static void note_text(struct collator *c, uint32_t use, struct slice cell)
 {
-    bool is_amount = looks_like_amount(c, cell);
-    mr__forms_note(&c->forms, use, MR_TRAIT_KIND, FORM_TEXT, cell);
-    if (is_amount || !c->has_limit)
-        mr__forms_note(&c->forms, use, MR_TRAIT_TEXT, is_amount ? MR_DOUBTFUL : MR_CERTAIN, cell);
+    uint32_t form = mr__looks_like_time(cell) ? form_of_clock(cell) : looks_like_amount(c, cell) ? 0 : FORM_TEXT;
+    mr__forms_note(&c->forms, use, form ? MR_TRAIT_KIND : MR_TRAIT_UNREAD, form ? form : FORM_TEXT, cell);
 }
 
 static uint32_t put_other(struct collator *c, uint32_t use, uint32_t flags, struct slice cell)
@@ -184,10 +185,7 @@ static uint32_t put_other(struct collator *c, uint32_t use, uint32_t flags, stru
     uint32_t form = 0;
     if (!(flags & SORT_TIME) && !is_word && !has_marks) form = put_written_number(c, cell, flags & SORT_REVERSE);
     if (form) return form;
-    if (!(flags & SORT_NUMBERS)) {
-        if (is_word && !(flags & SORT_TIME) && !mr__looks_like_date(cell)) return 0;
-        return put_written_time(c, use, flags, cell);
-    }
+    if (!(flags & SORT_NUMBERS)) return is_word && !(flags & SORT_TIME) ? 0 : put_written_time(c, use, flags, cell);
     if (flags & SORT_GENERAL && put_infinity(&c->out, cell, flags & SORT_REVERSE)) return FORM_NUMBER;
     if (has_digit(cell))
         mr__collator_refuse(c, cell, "is not a number such as 12, -0.5 or 1e6",

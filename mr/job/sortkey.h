@@ -78,6 +78,7 @@ struct collator {
     struct slice rest; /* the fields in which the time that was last selected may continue */
     struct buf out;
     struct buf problem; /* why a key has no certain place. The caller checks and clears it. */
+    bool is_ambiguous;  /* --skip-bad must not hide that problem */
     struct buf unquoted, filtered, scratch, next;
 };
 

@@ -52,8 +52,7 @@ enum mr_tally_kind {
     MR_TALLY_BROKEN,  /* bad rows that --where could not even test; this and the next kinds have one tally */
     MR_TALLY_SHORT,   /* rows in which --field-separator blanks has read a missing field as empty */
     MR_TALLY_SHIFTED, /* the first time of a task that was converted to UTC */
-    MR_TALLY_EARLY = MR_TALLY_SHIFTED + 2, /* the first that is 0 or a negative number */
-    MR_TALLY_KINDS
+    MR_TALLY_KINDS = MR_TALLY_SHIFTED + 3 /* Old journals have two further kinds. */
 };
 
 #define MR_TALLIES_MAX 1000U /* of one kind */

@@ -249,15 +249,6 @@ static void put_absences(const struct mr_audit *audit, const struct mr_account *
 
 /* ---- rows ---- */
 
-/* Such a tally has only the first row of each task, so its count says nothing. */
-static void put_first_row(const struct mr_audit *audit, const struct mr_row_tally *tally, const char *what,
-                          struct buf *lines)
-{
-    if (!tally->count) return;
-    buf_printf(lines, "%s", what);
-    end_with_row(audit, &(struct mr_row_tally){UINT64_MAX, tally->first}, lines);
-}
-
 static void put_log_notes(const struct mr_audit *audit, const struct mr_account *total, struct buf *lines)
 {
     const struct mr_row_tally *lacking = mr__tally(total, MR_TALLY_SHORT, 0);
@@ -266,8 +257,10 @@ static void put_log_notes(const struct mr_audit *audit, const struct mr_account 
                    lacking->count == 1 ? "" : "s");
         end_with_row(audit, lacking, lines);
     }
-    put_first_row(audit, mr__tally(total, MR_TALLY_SHIFTED, 0), "times converted to UTC", lines);
-    put_first_row(audit, mr__tally(total, MR_TALLY_EARLY, 0), "times of 0 or less read as 1970 or before", lines);
+    const struct mr_row_tally *shifted = mr__tally(total, MR_TALLY_SHIFTED, 0);
+    if (!shifted->count) return;
+    buf_printf(lines, "times converted to UTC"); /* A task counts only its first, so the count says nothing. */
+    end_with_row(audit, &(struct mr_row_tally){UINT64_MAX, shifted->first}, lines);
 }
 
 static bool explain_forms(const struct mr_audit *audit, struct buf *why)

@@ -119,7 +119,7 @@ INLINE int64_t get_clock(struct scan *s, int64_t *ns)
 /* ---- zones ---- */
 
 /* Returns the minutes of +02, +0200, -3:30, UTC+02:00 or a name. A word that `may_be_other` than a zone counts only if
- * some place has that offset, so -1234 does not. */
+ * some place has that offset, so -1234 does not. People also write +2 and +5.5, which are as likely to be amounts. */
 static int64_t zone_of(struct scan word, bool may_be_other)
 {
     struct scan s = word;
@@ -128,6 +128,7 @@ static int64_t zone_of(struct scan word, bool may_be_other)
     if (has_name) s.p += strlen("UTC");
     bool west = skip(&s, '-');
     if (!west && !skip(&s, '+')) return mr__zone_by_name(slice_of(word.p, left_in(&word)));
+    if (may_be_other && at_digit(&s) && (left_in(&s) == 1 || s.p[1] == '.')) return MR_UNCLEAR_ZONE;
     int64_t minutes = 60 * (at_clock(&s) && s.p[1] == ':' ? (int64_t)(*s.p++ - '0') : get_pair(&s, 0, 23));
     bool has_minutes = skip(&s, ':') || !at_end(&s);
     if (has_minutes) minutes += get_pair(&s, 0, 59);
@@ -177,19 +178,6 @@ INLINE int half_of_day(struct scan word)
     if (half != 'a' && half != 'p') return 0;
     bool has_points = skip(&word, '.');
     return (skip(&word, 'm') || skip(&word, 'M')) && has_points == skip(&word, '.') && at_end(&word) ? half : 0;
-}
-
-/* Classifies a word that is not read as a zone. People write zones as -5, +5.5 and +5.75 too, and +0 changes nothing.
- */
-INLINE enum mr_time_suffix suffix_of(struct scan word)
-{
-    bool has_sign = skip(&word, '+') || skip(&word, '-');
-    if (!at_digit(&word)) return MR_SUFFIX_NONE;
-    bool is_zero = *word.p++ == '0';
-    if (has_sign && is_zero && at_end(&word)) return MR_SUFFIX_NONE;
-    struct slice fraction = slice_of(word.p, left_in(&word));
-    bool fits = !fraction.n || slice_eq(fraction, slice_str(".5")) || slice_eq(fraction, slice_str(".75"));
-    return has_sign && !is_zero && fits ? MR_SUFFIX_EITHER : MR_SUFFIX_AMOUNT;
 }
 
 /* Returns true for the rest of "UTC +02:00". */
@@ -245,10 +233,11 @@ INLINE enum mr_time_fault read_clock(struct words *w, struct mr_time *out)
     bool is_last_offset = w->is_open && !next.is_open && (*word.p == '+' || *word.p == '-');
     bool may_be_other = next.rest.p != w->rest.p && !is_last_offset;
     int64_t zone = zone_of(word, may_be_other);
-    if (may_be_other) out->suffix = suffix_of(word);
-    if (out->suffix && zone != MR_NO_ZONE) out->suffix = MR_SUFFIX_OFFSET;
+    const uint8_t *digit = word.p + (*word.p == '+' || *word.p == '-');
+    if (may_be_other && digit < word.end && isdigit(*digit)) out->next = slice_of(word.p, left_in(&word));
+    out->next_is_zone = zone != MR_NO_ZONE;
     if (zone == MR_NO_ZONE && may_be_other) return spells_zone(*w) ? MR_TIME_BAD_ZONE : MR_TIME_VALID;
-    if (zone >= MR_UNCLEAR_ZONE) return MR_TIME_BAD_ZONE;
+    if (zone >= MR_UNCLEAR_ZONE) return zone == MR_NO_ZONE ? MR_TIME_BAD_CLOCK : MR_TIME_BAD_ZONE;
     *w = next;
     if (zone == 0 && isalpha(*word.p) && zone_follows(next)) return MR_TIME_BAD_ZONE;
     out->minutes -= zone;
@@ -278,15 +267,14 @@ INLINE enum mr_time_fault read_written(struct words *w, struct mr_time *out)
 
 /* ---- numbers ---- */
 
-/* Returns true for 2024053108 and 202405310815, which have the length of a count of seconds or milliseconds. */
+/* Returns true for 2024053108, 202405310815 and 20240531081500. The first two have the length of a count. */
 INLINE bool may_be_date(struct slice digits)
 {
     struct scan s = scan_of(digits);
-    bool has_minutes = digits.n == strlen("202405310815");
-    if (memcmp(digits.p, "20", 2) != 0 && !(has_minutes && memcmp(digits.p, "19", 2) == 0)) return false;
+    if (memcmp(digits.p, "20", 2) != 0 && (digits.n <= 10 || memcmp(digits.p, "19", 2) != 0)) return false;
     get_day(&s);
     get_pair(&s, 0, 23);
-    if (has_minutes) get_pair(&s, 0, 59);
+    for (int i = 0; i < 2 && !at_end(&s); i++) get_pair(&s, 0, 59);
     return is_done(&s);
 }
 
@@ -319,35 +307,25 @@ static bool get_other_number(struct slice text, struct count *out)
     return get_plain(scan_of(slice_str(plain)), out);
 }
 
+INLINE void set_instant(struct count seconds, struct mr_time *out)
+{
+    int64_t minutes = (int64_t)(seconds.whole / 60), ns = (int64_t)(seconds.whole % 60 * NS_PER_S + seconds.billionths);
+    out->minutes = MR_1970_MINUTES + (seconds.is_negative ? -minutes - (ns > 0) : minutes);
+    out->ns = seconds.is_negative && ns ? 60 * (int64_t)NS_PER_S - ns : ns;
+}
+
 /* The digits tell the unit for the years 1973 to 2286: seconds have 9 or 10, and each finer unit has three more. A
- * shorter number may be a year, a date such as 240531 or a spreadsheet's day, unless it is 0 or negative. Its column
- * must then show no other unit than seconds. */
+ * shorter number may be a year, a date such as 240531, a spreadsheet's day or a placeholder. */
 INLINE enum mr_time_fault read_count(struct slice text, struct count n, struct mr_time *out)
 {
     const uint64_t last_day = 253402214400; /* 9999-12-31 stands for "never". */
-    bool is_early = n.is_negative || n.digits == 0;
-    bool is_seconds = (is_early && n.digits < 9) || (!is_early && n.whole - last_day < 60 * DAY_MINUTES);
-    if (n.digits > 19 || (!is_seconds && (n.digits < 9 || n.digits % 3 == 2))) return MR_TIME_AMBIGUOUS;
-    unsigned unit = is_seconds ? 0 : (unsigned)n.digits / 3 - 3;
-    for (unsigned i = 0; i < unit; i++, n.whole /= 1000)
+    if (n.digits > 9 && may_be_date(text)) return MR_TIME_DATE_OR_COUNT;
+    if (n.digits < 9 || n.digits > 19 || n.digits % 3 == 2) return MR_TIME_AMBIGUOUS;
+    out->unit = !n.is_negative && n.whole - last_day < 60 * DAY_MINUTES ? 1 : (uint8_t)(n.digits / 3 - 2);
+    for (unsigned i = 1; i < out->unit; i++, n.whole /= 1000)
         n.billionths = (n.whole % 1000 * NS_PER_S + n.billionths) / 1000;
-    int64_t minutes = (int64_t)(n.whole / 60), ns = (int64_t)(n.whole % 60 * NS_PER_S + n.billionths);
-    if (n.is_negative) minutes = -minutes - (ns > 0);
-    out->minutes = MR_1970_MINUTES + minutes;
-    out->ns = n.is_negative && ns ? 60 * (int64_t)NS_PER_S - ns : ns;
-    out->form = is_early ? MR_TIME_EARLY : MR_TIME_SECONDS + unit;
-    if (n.digits || n.billionths) out->unit = (uint8_t)(MR_TIME_SECONDS + unit);
-    if (is_seconds || !may_be_date(text)) return MR_TIME_VALID;
-    out->may_be_hour = out->form == MR_TIME_SECONDS;
-    return MR_TIME_AMBIGUOUS;
-}
-
-static enum mr_time_fault read_full_digits(struct scan s, struct mr_time *out)
-{
-    out->minutes = get_day(&s);
-    out->minutes += get_clock(&s, &out->ns);
-    out->form = MR_TIME_FULL_DIGITS;
-    return is_done(&s) ? MR_TIME_VALID : MR_TIME_AMBIGUOUS;
+    set_instant(n, out);
+    return MR_TIME_VALID;
 }
 
 INLINE enum mr_time_fault read_any(struct words *w, bool is_balanced, struct mr_time *out)
@@ -357,12 +335,23 @@ INLINE enum mr_time_fault read_any(struct words *w, bool is_balanced, struct mr_
     bool has_marks = mr__has_date_marks(text) || (text.n >= strlen("31/May/2024") && text.p[2] == '/');
     bool is_number = !has_marks && (get_plain(w->cell, &n) || get_other_number(text, &n));
     if (is_number && !is_balanced) return MR_TIME_UNKNOWN; /* +0200] is the zone of a time. */
-    if (is_number && n.digits == strlen("20240531081500")) return read_full_digits(w->cell, out);
     if (is_number && (n.digits != strlen("20240531") || n.is_negative)) return read_count(text, n, out);
     enum mr_time_fault fault = read_written(w, out);
-    if (is_number && fault == MR_TIME_UNKNOWN) return read_count(text, n, out);
-    if (is_number && out->is_date) out->form = MR_TIME_DATE_DIGITS;
-    return fault;
+    return is_number && fault == MR_TIME_UNKNOWN ? MR_TIME_AMBIGUOUS : fault;
+}
+
+INLINE bool has_four_digit_year(const struct mr_time *time)
+{
+    return time->minutes >= (days_before(0, 1) + 1) * DAY_MINUTES &&
+           time->minutes < (days_before(10000, 1) + 1) * DAY_MINUTES;
+}
+
+enum mr_time_fault mr__seconds_read(struct slice cell, struct mr_time *out)
+{
+    struct count n;
+    if (!get_plain(scan_of(cell), &n) && !get_other_number(cell, &n)) return MR_TIME_UNKNOWN;
+    set_instant(n, out);
+    return n.digits <= strlen("253402214400") && has_four_digit_year(out) ? MR_TIME_VALID : MR_TIME_AMBIGUOUS;
 }
 
 enum mr_time_fault mr__time_read(struct slice cell, const struct slice *rest, struct mr_time *out)
@@ -382,43 +371,16 @@ enum mr_time_fault mr__time_read(struct slice cell, const struct slice *rest, st
     if (w.is_open && at_digit(&w.cell) && rest && mr__find(*rest, ']') == rest->n) return MR_TIME_CUT;
     enum mr_time_fault fault = read_any(&w, is_balanced, out);
     out->taken = (size_t)(w.rest.p - start);
-    bool fits = out->minutes >= (days_before(0, 1) + 1) * DAY_MINUTES &&
-                out->minutes < (days_before(10000, 1) + 1) * DAY_MINUTES;
-    return fault || fits ? fault : MR_TIME_UNKNOWN;
+    return fault || has_four_digit_year(out) ? fault : MR_TIME_UNKNOWN;
 }
 
-/* ---- times without a date, and dates in other forms ---- */
+/* ---- text that needs a format ---- */
 
-/* Returns the number at the start, or -1 if it has no digits or more than `most`. */
-static int64_t get_number(struct scan *s, size_t most)
+static size_t skip_digits(struct scan *s)
 {
-    const uint8_t *start = s->p;
-    int64_t n = 0;
-    for (; at_digit(s) && (size_t)(s->p - start) <= most; s->p++) n = 10 * n + (*s->p - '0');
-    return s->p == start || (size_t)(s->p - start) > most ? -1 : n;
-}
-
-enum mr_time_fault mr__clock_read(struct slice cell, const struct slice *rest, struct mr_time *out)
-{
-    const int64_t noon = 12;
-    struct words w = {.cell = scan_of(cell), .rest = scan_of(rest ? *rest : slice_str(""))};
-    int64_t hours = get_number(&w.cell, strlen("9999")), unit = NS_PER_S;
-    bool has_minutes = !at_end(&w.cell) && *w.cell.p == ':';
-    *out = (struct mr_time){.minutes = has_minutes ? get_pair(&w.cell, ':', 59) : 0};
-    if (has_minutes && skip(&w.cell, ':')) out->ns = unit * get_pair(&w.cell, 0, 60);
-    if (has_minutes && (skip(&w.cell, '.') || skip(&w.cell, ',')))
-        while (at_digit(&w.cell)) out->ns += (*w.cell.p++ - '0') * (unit /= 10);
-    if (hours < 0 || w.cell.bad) return MR_TIME_UNKNOWN;
-    struct words next = w;
-    int half = hours <= noon ? half_of_day(take_suffix(&next)) : 0;
-    if (half) {
-        hours = hours % noon + (half == 'p' ? noon : 0);
-        w = next;
-    }
-    out->minutes += 60 * hours;
-    if (!has_minutes && !half) return MR_TIME_UNKNOWN;
-    if (at_end(&w.cell)) return MR_TIME_VALID;
-    return zone_of(take_word(&w), true) == MR_NO_ZONE ? MR_TIME_UNKNOWN : MR_TIME_BAD_ZONE;
+    size_t count = 0;
+    for (; at_digit(s); s->p++) count++;
+    return count;
 }
 
 /* Takes an English name of a month or weekday, which may be shortened to three letters or more. */
@@ -449,54 +411,52 @@ static bool has_month_name(struct scan s)
     unsigned names = 0, numbers = 0;
     if (take_name(&s, days, sizeof days / sizeof *days)) skip_marks(&s);
     for (; !at_end(&s) && names + numbers < 3; skip_marks(&s)) {
-        const uint8_t *start = s.p;
-        if (!at_digit(&s)) {
+        size_t digits = skip_digits(&s);
+        if (!digits) {
             if (names++ || !take_name(&s, months, sizeof months / sizeof *months)) return false;
             continue;
         }
-        if (get_number(&s, strlen("2000")) < 0 || s.p - start == 3) return false;
+        if (digits == 3 || digits > 4) return false;
         if (left_in(&s) >= 2 && memmem("st nd rd th", strlen("st nd rd th"), s.p, 2) && isalpha(*s.p)) s.p += 2;
         numbers++;
     }
     return names && numbers;
 }
 
-/* Recognizes 12/31/2023, 31.12.23, 12/2023, 2023-5-1 and 2023-02-30, but not the version 1.2.10. */
-static bool has_numeric_date(struct scan s)
+/* Recognizes 9:55, 9 pm, 12/31/2023, 31.12.23, 12/2023 and 2023-5-1 by the lengths of their numbers. The version 1.2.10
+ * is none of these, and 2023-05 has the order of its text. */
+static bool has_numeric_time(struct scan s)
 {
-    int64_t n[3] = {-1, -1, -1};
-    size_t digits[3] = {0}, count = 0;
-    uint8_t mark = 0;
-    do {
-        const uint8_t *start = s.p;
-        if ((n[count] = get_number(&s, strlen("2023"))) < 0) return false;
-        digits[count] = (size_t)(s.p - start);
-        if (!mark && !at_end(&s) && *s.p && strchr("/.-", *s.p)) mark = *s.p;
-    } while (++count < 3 && mark && skip(&s, mark));
+    size_t first = skip_digits(&s);
+    if (first > 4 || at_end(&s)) return false;
+    if (half_of_day(take_word(&(struct words){.cell = s}))) return true;
+    uint8_t mark = *s.p++;
+    size_t second = skip_digits(&s), third = skip(&s, mark) ? skip_digits(&s) : 0;
+    if (mark == ':') return second == 2 && !skip(&s, mark);
+    if (!mark || !strchr("/.-", mark) || first == 3 || !second) return false;
     if (!at_end(&s) && !((skip(&s, ',') + skip(&s, ' ') || skip(&s, 'T')) && at_digit(&s))) return false;
-    if (count == 2 && digits[0] == 4) return digits[1] == 1 && n[0] >= 1900 && n[0] < 2100 && n[1];
-    if (count == 2) return digits[0] <= 2 && n[0] >= 1 && n[0] <= 12 && n[1] >= 1900 && n[1] < 2100;
-    if (count < 3 || digits[1] > 2 || n[1] < 1 || n[1] > 31) return false;
-    if (digits[0] == 4) return n[1] <= 12 && n[2] >= 1 && n[2] <= 31 && (mark != '.' || digits[1] + digits[2] < 4);
-    if (digits[0] > 2 || n[0] < 1 || n[0] > 31 || (n[0] > 12 && n[1] > 12)) return false;
-    return digits[2] == 4 || (digits[2] == 2 && (mark != '.' || digits[0] + digits[1] == 4));
+    if (!third) return second == (first == 4 ? 1 : 4);
+    if (first == 4) return second <= 2 && third <= 2 && (mark != '.' || second + third < 4);
+    return second <= 2 && (third == 4 || (third == 2 && (mark != '.' || first + second == 4)));
 }
 
-bool mr__looks_like_date(struct slice cell)
+bool mr__looks_like_time(struct slice cell)
 {
     struct scan s = scan_of(cell);
-    return has_month_name(s) || (at_digit(&s) && has_numeric_date(s));
+    return has_month_name(s) || (at_digit(&s) && has_numeric_time(s));
 }
 
 const char *mr__time_fault_text(enum mr_time_fault fault)
 {
     static const char *const texts[] = {
         [MR_TIME_UNKNOWN] = "is not a time such as 2024-05-31T08:15:00Z, [31/May/2024:08:15:00 +0200] or 1717143300",
-        [MR_TIME_AMBIGUOUS] = "is not a time that has one meaning as a date or as a count since 1970; write it as "
-                              "2024-05-31 or 2024-05-31T08:15",
-        [MR_TIME_BAD_CLOCK] = "is not a time, because its time of day is invalid",
+        [MR_TIME_AMBIGUOUS] = "is not a time that has one meaning; give its format, as in --type NAME=time:%y%m%d or "
+                              "NAME=time:%s for seconds since 1970, or name a placeholder with --missing",
+        [MR_TIME_DATE_OR_COUNT] = "may be a date or a count since 1970; give --type NAME=time:%Y%m%d%H or another "
+                                  "format for a date, or NAME=time:%s for seconds",
+        [MR_TIME_BAD_CLOCK] = "is not a time, because its zone or time of day is invalid",
         [MR_TIME_BAD_ZONE] = "is not a time with a certain zone; give the zone, as in --type 'NAME=time:%F %T "
-                             "CST@America/Chicago', or drop that field with --columns LIST --then",
+                             "CST@America/Chicago', or end the format before a field that is no zone",
         [MR_TIME_CUT] = "is not a time, because the line ends before its closing bracket",
         [MR_TIME_NO_CLOCK] = "has no time of day; use day: or month: and compare it with dates alone, or name the next "
                              "column too, as in hour:DATE..TIME",

@@ -11,45 +11,35 @@
 #define MR_DAY_NS       ((__int128)24 * 60 * 60 * NS_PER_S)
 #define MR_1970_MINUTES (865566L * 24 * 60) /* the `minutes` of its start */
 
-/* The numbers of one form have the order of their times. */
-enum mr_time_form {
-    MR_TIME_TEXT,        /* no number */
-    MR_TIME_EARLY,       /* 0 or a negative number */
-    MR_TIME_DATE_DIGITS, /* 20240531 */
-    MR_TIME_FULL_DIGITS, /* 20240531081500 */
-    MR_TIME_SECONDS,     /* since 1970, like the next three */
-    MR_TIME_MILLISECONDS,
-    MR_TIME_MICROSECONDS,
-    MR_TIME_NANOSECONDS,
-};
-
-/* What a number is that follows a time of day as a word of its own. The time omits one such as +2, which may be either.
- */
-enum mr_time_suffix { MR_SUFFIX_NONE, MR_SUFFIX_OFFSET, MR_SUFFIX_AMOUNT, MR_SUFFIX_EITHER };
-
 struct mr_time {
-    int64_t minutes; /* in UTC, since a midnight before the year 0 */
-    int64_t ns;      /* after that minute */
-    size_t taken;    /* the bytes of `rest` that belong to the time */
-    enum mr_time_form form;
-    enum mr_time_suffix suffix;
-    uint8_t unit;     /* the form whose unit a count other than 0 has, also if it is negative; otherwise 0 */
-    bool is_shifted;  /* It was written in another zone. */
-    bool is_date;     /* It has no time of day. */
-    bool may_be_hour; /* MR_TIME_AMBIGUOUS, because it looks like 2024053108. The other fields read it as seconds. */
+    int64_t minutes;   /* in UTC, since a midnight before the year 0 */
+    int64_t ns;        /* after that minute */
+    size_t taken;      /* the bytes of `rest` that belong to the time */
+    struct slice next; /* the field after its time of day, if that is a number */
+    uint8_t unit;      /* of a count since 1970, from 1 for seconds to 4 for nanoseconds; otherwise 0 */
+    bool is_shifted;   /* It was written in another zone. */
+    bool is_date;      /* It has no time of day. */
+    bool next_is_zone;
 };
 
 enum mr_time_fault {
     MR_TIME_VALID,
-    MR_TIME_UNKNOWN,      /* It has no form of a time. */
-    MR_TIME_AMBIGUOUS,    /* a number such as 240531 */
-    MR_TIME_BAD_CLOCK,    /* a date and then 25:00 */
-    MR_TIME_BAD_ZONE,     /* CST, which has several meanings, or -10, which may be another column */
-    MR_TIME_CUT,          /* Its closing bracket is missing. */
-    MR_TIME_NO_CLOCK,     /* for a caller that needs a time of day, if `is_date` is set */
-    MR_TIME_NO_DAY,       /* for a period that the format of a type lacks */
-    MR_TIME_CLOCK_CHANGE, /* The zone of a type skips or repeats it. */
+    MR_TIME_UNKNOWN,       /* It has no form of a time. */
+    MR_TIME_AMBIGUOUS,     /* a number such as 240531 */
+    MR_TIME_DATE_OR_COUNT, /* a number such as 2024053108 */
+    MR_TIME_BAD_CLOCK,     /* a date and then 25:00, or a zone that is cut off */
+    MR_TIME_BAD_ZONE,      /* CST, which has several meanings, or -10, which may be another column */
+    MR_TIME_CUT,           /* Its closing bracket is missing. */
+    MR_TIME_NO_CLOCK,      /* for a caller that needs a time of day, if `is_date` is set */
+    MR_TIME_NO_DAY,        /* for a period that the format of a type lacks */
+    MR_TIME_CLOCK_CHANGE,  /* The zone of a type skips or repeats it. */
 };
+
+/* Returns true if the cell is not damaged, but has several readings. --skip-bad must not drop its row. */
+static inline bool mr__time_needs_format(enum mr_time_fault fault)
+{
+    return fault == MR_TIME_DATE_OR_COUNT || fault == MR_TIME_BAD_ZONE;
+}
 
 /* Reads the time that fills `cell`. It may continue in the first words of `rest`, which may be NULL. */
 enum mr_time_fault mr__time_read(struct slice cell, const struct slice *rest, struct mr_time *out);
@@ -65,11 +55,11 @@ static inline __int128 mr__time_instant(const struct mr_time *t)
     return (__int128)t->minutes * 60 * NS_PER_S + t->ns;
 }
 
-/* Reads a time of day or a duration, such as 9:55, 9 pm or 100:05:30.5, as the time since midnight. */
-enum mr_time_fault mr__clock_read(struct slice cell, const struct slice *rest, struct mr_time *out);
+/* Reads any number as seconds since 1970. Other text is MR_TIME_UNKNOWN. */
+enum mr_time_fault mr__seconds_read(struct slice cell, struct mr_time *out);
 
-/* Returns true for a date such as 12/31/2023 or Apr 1 2000, whose text does not have the order of its value. */
-bool mr__looks_like_date(struct slice cell);
+/* Returns true for text such as 12/31/2023, Apr 1 2000 or 9:55, which may not have the order of its value. */
+bool mr__looks_like_time(struct slice cell);
 
 /* Returns the cause of a fault, as a predicate for the cell, and its remedy. */
 const char *mr__time_fault_text(enum mr_time_fault fault);

@@ -13,22 +13,17 @@ struct mr_evidence;
 struct mr_place;
 
 /* Journals store the values of both enumerations. */
-enum mr_use { MR_USE_SORT_KEY, MR_USE_PERIOD, MR_USE_CONDITION, MR_USE_FIGURE, MR_USES };
+enum mr_use { MR_USE_SORT_KEY, MR_USE_PERIOD, MR_USE_TYPE, MR_USE_FIGURE, MR_USES };
 
 enum mr_trait {
-    MR_TRAIT_KIND,  /* text, a date, a time of day, a number, or a number with a certain sign */
-    MR_TRAIT_WIDTH, /* of a number that is compared as text */
-    MR_TRAIT_UNIT,  /* of a count since 1970 */
-    MR_TRAIT_ZONE,  /* whether the number after a time is read as its zone */
-    MR_TRAIT_SIGN,  /* the currency or percent sign of a number, or its absence */
-    /* From here on, a cell is doubtful or certain, and one certain cell decides for its column. */
-    MR_TRAIT_HOUR,   /* A count of seconds looks like 2024053108. */
-    MR_TRAIT_AMOUNT, /* The amount after a time looks like the zone +2. */
-    MR_TRAIT_TEXT,   /* A cell that sorts as text looks like 9 kg or (500). */
+    MR_TRAIT_KIND,   /* text, a date, a time of day of a certain width, a number, or a number with a certain sign */
+    MR_TRAIT_WIDTH,  /* of a number that is compared as text */
+    MR_TRAIT_UNIT,   /* of a count since 1970 */
+    MR_TRAIT_ZONE,   /* whether the number after a time is read as its zone */
+    MR_TRAIT_SIGN,   /* the currency or percent sign of a number, or its absence */
+    MR_TRAIT_UNREAD, /* A cell that would sort as text looks like 9 kg or 12/31/2023. One such cell fails the job. */
     MR_TRAITS
 };
-
-enum { MR_DOUBTFUL = 1, MR_CERTAIN }; /* the forms of the later traits */
 
 #define MR_FORMS_DIFFER UINT32_MAX
 
@@ -53,9 +48,11 @@ static inline void mr__forms_note(struct mr_forms *f, uint32_t use, enum mr_trai
         mr__forms_add(f, slot, form, cell);
 }
 
-/* Takes the result of mr__time_read(), and returns the fault that remains if other rows decide on doubtful cells. */
-enum mr_time_fault mr__forms_note_time(struct mr_forms *f, uint32_t use, enum mr_time_fault fault,
-                                       const struct mr_time *time, struct slice cell);
+static inline void mr__forms_note_time(struct mr_forms *f, uint32_t use, const struct mr_time *time, struct slice cell)
+{
+    if (time->unit) mr__forms_note(f, use, MR_TRAIT_UNIT, time->unit, cell);
+    if (time->next.n) mr__forms_note(f, use, MR_TRAIT_ZONE, 1 + time->next_is_zone, time->next);
+}
 
 /* Compares the forms in the evidence of a job. Returns true and appends the problem if some column has no certain
  * reading. `place` then becomes that of a row which shows it, or NULL. */

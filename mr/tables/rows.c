@@ -140,7 +140,7 @@ int mr__rows_open(struct mr_rows *r, enum mr_join_side side, struct buf *why)
                                 : mr__types_open(r->types, f, r->dialect, header, why);
     r->space->typed = xcalloc(r->types->n + 1, sizeof *r->space->typed);
     for (size_t i = 0; i < r->types->n; i++)
-        r->space->typed[i] = new_column(r, r->types->v[i].column, mr__use(MR_USE_PERIOD, i));
+        r->space->typed[i] = new_column(r, r->types->v[i].column, mr__use(MR_USE_TYPE, i));
     return rc == 0 && mr__filters(f) ? open_conditions(r, f->table.query, header, why) : rc;
 }
 
@@ -603,7 +603,10 @@ bool mr__rows_typed_key(struct mr_rows *r, const struct mr_type *type, struct mr
     cell->text = mr__drop_padded_quotes(r->dialect, cell->text);
     if (r->dialect.separator != ' ') cell->rest = (struct slice){0};
     if (type->kind == MR_KIND_NUMBER && !mr__rows_number(r, column, &cell->text, false)) return false;
-    if (mr__type_key(type, cell, out)) return true;
+    if (mr__type_key(type, cell, out)) {
+        mr__forms_note_time(r->forms, column->use, &cell->time, cell->text);
+        return true;
+    }
     buf_clear(&r->problem);
     mr__type_complain(type, cell, &r->problem);
     mr__rows_advise(r, type->column, cell->text, &r->problem);
@@ -640,25 +643,22 @@ bool mr__rows_rank(struct mr_rows *r, const struct mr_type *type, bool adds, str
                    text_show(cell.text).text);
         return false;
     }
-    if (cell.taken) buf_printf(out, " %.*s", (int)cell.taken, cell.rest.p);
+    if (cell.time.taken) buf_printf(out, " %.*s", (int)cell.time.taken, cell.rest.p);
     put_u32(out, (uint32_t)(out->n - start));
     return true;
 }
 
 /* ---- times ---- */
 
-static void tally_first(struct mr_rows *r, enum mr_tally_kind kind)
-{
-    if (!mr__tallies(r->account, kind)) mr__rows_tally(r, kind);
-}
-
 /* In a table, the column after a date may be unrelated to it, so a time continues only in a log. */
-static enum mr_time_fault read_time(struct mr_rows *r, uint32_t use, struct slice cell, struct slice rest,
-                                    struct mr_time *out)
+static inline enum mr_time_fault read_time(struct mr_rows *r, const struct mr_type *type, uint32_t use,
+                                           struct slice cell, struct slice rest, struct mr_time *out)
 {
-    enum mr_time_fault fault = mr__time_read(cell, r->dialect.separator == ' ' ? &rest : NULL, out);
-    if (!fault && out->form == MR_TIME_EARLY) tally_first(r, MR_TALLY_EARLY);
-    return mr__forms_note_time(r->forms, use, fault, out, cell);
+    bool is_log = r->dialect.separator == ' ';
+    enum mr_time_fault fault = type ? mr__type_time(type, cell, is_log ? rest : (struct slice){0}, out)
+                                    : mr__time_read(cell, is_log ? &rest : NULL, out);
+    if (!fault) mr__forms_note_time(r->forms, use, out, cell);
+    return fault;
 }
 
 enum mr_time_fault mr__rows_period(struct mr_rows *r, const struct selection *selection, size_t key, struct slice cell,
@@ -669,14 +669,11 @@ enum mr_time_fault mr__rows_period(struct mr_rows *r, const struct selection *se
     if (period->more_columns && r->dialect.separator != ' ')
         cell = mr__fields_join(r->dialect, cell, rest, period->more_columns, &r->bare);
     const struct mr_type *type = r->types->n ? mr__type_of(r->types, selection->columns[key]) : NULL;
-    struct mr_typed typed = {.text = cell, .rest = r->dialect.separator == ' ' ? rest : (struct slice){0}};
-    enum mr_time_fault fault = type && (type->format || type->kind != MR_KIND_TIME)
-                                   ? mr__type_time(type, &typed, &time)
-                                   : read_time(r, mr__use(MR_USE_PERIOD, key), cell, rest, &time);
+    enum mr_time_fault fault = read_time(r, type, mr__use(MR_USE_PERIOD, key), cell, rest, &time);
     if (fault) return fault;
     if (type && !mr__type_has_period(type, period->period)) return MR_TIME_NO_DAY;
     if (time.is_date && period->period < MR_DAY) return MR_TIME_NO_CLOCK;
-    if (time.is_shifted) tally_first(r, MR_TALLY_SHIFTED);
+    if (time.is_shifted && !mr__tallies(r->account, MR_TALLY_SHIFTED)) mr__rows_tally(r, MR_TALLY_SHIFTED);
     mr__period_put(out, period->period, &time);
     return MR_TIME_VALID;
 }
@@ -690,8 +687,9 @@ void mr__rows_blame_time(struct mr_rows *r, uint32_t column, struct slice cell, 
     else
         buf_printf(&r->problem, "'%s' in column %s %s", text_show(cell).text, mr__rows_column_name(r, column).text,
                    mr__time_fault_text(fault));
-    if (!type && fault == MR_TIME_UNKNOWN && mr__looks_like_date(cell))
+    if (!type && fault == MR_TIME_UNKNOWN && mr__looks_like_time(cell))
         buf_printf(&r->problem, "%s", "; give its format, as in --type NAME=time:%m/%d/%Y");
+    r->is_ambiguous |= !type && mr__time_needs_format(fault);
 }
 
 void mr__rows_advise(struct mr_rows *r, uint32_t column, struct slice cell, struct buf *out)
@@ -699,7 +697,7 @@ void mr__rows_advise(struct mr_rows *r, uint32_t column, struct slice cell, stru
     if (!r->dialect.csv && mr__starts_with(cell, slice_str("\""))) {
         buf_printf(out, "; --input-format csv removes the quotes%s",
                    r->dialect.separator == ' ' ? ", and counts each quoted field as one column" : "");
-    } else if (!r->task->skip) {
+    } else if (!r->task->skip && !r->is_ambiguous) {
         char *text = mr__str(text_trim(cell));
         if (cell.n < TEXT_SHOWN_BYTES && !strpbrk(text, "0123456789,\"")) {
             buf_printf(out, "; --missing ");
@@ -875,8 +873,7 @@ static enum mr_time_fault compare_time(struct mr_rows *r, const struct mr_condit
 {
     struct mr_time time;
     __int128 bound = mr__time_instant(&c->time);
-    enum mr_time_fault fault =
-        read_time(r, mr__use(MR_USE_CONDITION, (size_t)(c - query_of(r)->conditions)), cell, rest, &time);
+    enum mr_time_fault fault = read_time(r, NULL, r->columns[c - query_of(r)->conditions].use, cell, rest, &time);
     *order = mr__time_instant(&time) - bound;
     if (!fault && time.is_date && *order < 0 && *order > -MR_DAY_NS) {
         if (*order > 60 * (__int128)NS_PER_S - MR_DAY_NS) return MR_TIME_NO_CLOCK;
@@ -931,7 +928,8 @@ static enum mr_verdict test_cell(struct mr_rows *r, const struct mr_condition *c
 static bool mistakes_unit(struct mr_rows *r, const struct mr_condition *c, struct slice cell)
 {
     struct mr_time time;
-    if (c->test != MR_TEST_NUMBER || mr__time_read(cell, NULL, &time) || time.form < MR_TIME_FULL_DIGITS) return false;
+    enum mr_time_fault fault = mr__time_read(cell, NULL, &time);
+    if (fault != MR_TIME_DATE_OR_COUNT && (fault || !time.unit || text_trim(cell).p[0] == '-')) return false;
     buf_clear(&r->problem);
     buf_printf(&r->problem,
                "'%s' and %s may be times in different units; write the condition with a date such as "
@@ -1035,7 +1033,7 @@ enum mr_verdict mr__rows_filter(struct mr_rows *r, struct mr_line line)
         if (column->evidence.column <= line.fields) {
             bool is_plain = is_plain_number(line, column, &number);
             verdict = is_plain ? verdict_of(c, mr__term_compare(number, column->bound)) : test_cell(r, c, line, column);
-            if (c->is_time && c->time.form == MR_TIME_DATE_DIGITS && !column->type &&
+            if (c->is_time && c->test == MR_TEST_NUMBER && c->time.is_date && !column->type &&
                 mistakes_unit(r, c, cell_of(r, line, column)))
                 verdict = MR_ROW_BAD;
             unseen -= is_plain || c->test != MR_TEST_NUMBER;

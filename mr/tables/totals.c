@@ -142,10 +142,8 @@ static inline void add_to_sum(struct mr_totals *t, __int128 units, uint8_t scale
 /* The same rule as mr__decimal_beats(). */
 static inline bool term_beats(struct mr_term a, struct mr_term b, bool smallest)
 {
-    __int128 x = a.units, y = b.units;
-    if (a.scale < b.scale) x *= mr__power_of_ten(b.scale - a.scale);
-    if (b.scale < a.scale) y *= mr__power_of_ten(a.scale - b.scale);
-    return x == y ? a.scale > b.scale : (x < y) == smallest;
+    int order = mr__term_compare(a, b);
+    return order ? (order < 0) == smallest : a.scale > b.scale;
 }
 
 static inline void offer_terms(struct mr_totals *t, struct mr_term low, struct mr_term high)
@@ -249,29 +247,16 @@ static void move_terms_to_rest(struct mr_totals *t)
     *t = (struct mr_totals){.count = t->count, .rest = rest_of(t)};
 }
 
-/* Numbers count as times beside dates if the lowest and the highest are times of one form, as all between then are. */
-static bool print_time(const struct mr_totals *t, bool smallest, struct buf *out)
-{
-    char space[2][MR_FIXED_TEXT_MAX];
-    struct slice best = buf_slice(smallest ? &t->rest->min : &t->rest->max);
-    struct slice ends[] = {print_scaled(t->max, t->max_scale, space[0]), print_scaled(t->min, t->min_scale, space[1])};
-    struct mr_time times[2];
-    if (t->has_terms) {
-        if (mr__time_read(ends[0], NULL, &times[0]) || mr__time_read(ends[1], NULL, &times[1])) return false;
-        if (times[0].form != times[1].form || times[0].form == MR_TIME_EARLY) return false;
-        if (date_beats(ends[smallest], &times[smallest], best, smallest)) best = ends[smallest];
-    }
-    put_bytes(out, mr__is_ranked(best) ? mr__ranked_text(best) : best);
-    return !t->rest->has_numbers;
-}
-
 static bool print_long(struct mr_totals *t, enum mr_function function, struct buf *out)
 {
     struct decimal_sum result;
     struct decimal number;
-    if (t->rest && t->rest->has_dates) return print_time(t, function == MR_MIN, out);
     move_terms_to_rest(t);
     struct slice best = buf_slice(function == MR_MIN ? &t->rest->min : &t->rest->max);
+    if (t->rest->has_dates) {
+        put_bytes(out, mr__is_ranked(best) ? mr__ranked_text(best) : best);
+        return !t->rest->has_numbers;
+    }
     mr__sum_init(&result);
     if (function == MR_SUM || function == MR_MEAN) {
         mpz_set(result.units, t->rest->sum.units);

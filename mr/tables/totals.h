@@ -46,8 +46,7 @@ void mr__totals_encode(struct buf *b, const struct mr_totals *t);
 /* Takes encoded totals off `in` and adds them. Returns false if they are invalid. */
 bool mr__totals_merge(struct mr_totals *t, struct slice *in);
 
-/* Appends a figure as the reducer of that name prints it. Returns false if there are dates, and numbers that
- * cannot be compared with them. */
+/* Appends a figure as the reducer of that name prints it. Returns false if there are both dates and numbers. */
 bool mr__totals_print(struct mr_totals *t, enum mr_function function, struct buf *out);
 
 #endif

@@ -63,7 +63,7 @@ static const char *check_format(const struct mr_time_format *f, bool has_year)
 {
     const char *text = f->whole;
     if (!find_conversion(text, "YyFDcxmbBhdejHIklTRrXM") || find_conversion(text, "sntf"))
-        return "a format of strptime(3), such as %d.%m.%Y or %T.%f, without %s, %n and %t";
+        return "%s alone, or a format of strptime(3) such as %d.%m.%Y or %T.%f, without %n and %t";
     if (find_conversion(text, "ZUWVGg"))
         return "a format without %Z or weeks; %z reads an offset, and a name stands for itself, as in %T "
                "ET@America/New_York";
@@ -108,8 +108,10 @@ static const char *parse(struct mr_type *type, const char *text)
     int kind = has_format ? MR_KIND_TIME : text_word_position("text number time", text);
     if (!has_name || kind < 0) return "COLUMN=text, COLUMN=number, COLUMN=time or COLUMN=time:FORMAT";
     type->kind = (enum mr_kind)kind;
-    if (has_format) type->format = xcalloc(1, sizeof *type->format);
-    return has_format ? parse_format(type->format, slice_str(text + strlen("time:"))) : NULL;
+    type->counts_seconds = strcmp(text, "time:%s") == 0;
+    if (!has_format || type->counts_seconds) return NULL;
+    type->format = xcalloc(1, sizeof *type->format);
+    return parse_format(type->format, slice_str(text + strlen("time:")));
 }
 
 static int parse_all(struct mr_types *t, const struct format *f, struct buf *why)
@@ -263,11 +265,10 @@ static size_t take_fraction(const struct mr_time_format *f, char *text, int64_t 
 }
 
 /* `tm` becomes the time as it is printed, which is in UTC if the cell has an offset. */
-static enum mr_time_fault read_formatted(const struct mr_time_format *f, struct mr_typed *cell, struct tm *tm,
-                                         struct mr_time *out)
+static enum mr_time_fault read_formatted(const struct mr_time_format *f, struct slice own, struct slice rest,
+                                         struct tm *tm, struct mr_time *out)
 {
     char text[TIME_BYTES_MAX];
-    struct slice own = text_trim(cell->text), rest = cell->rest.n ? cell->rest : slice_str("");
     *tm = (struct tm){.tm_year = f->year - TM_FIRST_YEAR, .tm_mday = 1};
     snprintf(text, sizeof text, "%.*s %.*s", (int)own.n, own.p, (int)min_u64(rest.n, sizeof text), rest.p);
     size_t length = take_fraction(f, text, &out->ns);
@@ -275,7 +276,7 @@ static enum mr_time_fault read_formatted(const struct mr_time_format *f, struct 
     if (!end || (length += (size_t)(end - text)) < own.n || (*end && !isblank((unsigned char)*end)))
         return MR_TIME_UNKNOWN;
     if (lacks_digits(f->whole, text, tm) || (f->has_24_hours && starts_with_half_of_day(end))) return MR_TIME_UNKNOWN;
-    cell->taken = max_u64(length, own.n + 1) - (own.n + 1);
+    out->taken = max_u64(length, own.n + 1) - (own.n + 1);
 
     int second = tm->tm_sec, day = tm->tm_mday, year = tm->tm_year + TM_FIRST_YEAR;
     long offset = tm->tm_gmtoff;
@@ -298,20 +299,19 @@ bool mr__type_has_period(const struct mr_type *type, enum mr_period period)
     return !type->format || (period == MR_MONTH ? type->format->has_month : type->format->has_day);
 }
 
-static enum mr_time_fault read_time(const struct mr_type *type, struct mr_typed *cell, struct tm *tm,
+static enum mr_time_fault read_time(const struct mr_type *type, struct slice text, struct slice rest, struct tm *tm,
                                     struct mr_time *out)
 {
     *out = (struct mr_time){0};
     if (type->kind != MR_KIND_TIME) return MR_TIME_UNKNOWN;
-    if (type->format) return read_formatted(type->format, cell, tm, out);
-    enum mr_time_fault fault = mr__time_read(cell->text, cell->rest.p ? &cell->rest : NULL, out);
-    cell->taken = out->taken;
-    return fault;
+    if (type->format) return read_formatted(type->format, text, rest.n ? rest : slice_str(""), tm, out);
+    enum mr_time_fault fault = type->counts_seconds ? mr__seconds_read(text, out) : MR_TIME_UNKNOWN;
+    return fault == MR_TIME_UNKNOWN ? mr__time_read(text, rest.p ? &rest : NULL, out) : fault;
 }
 
-enum mr_time_fault mr__type_time(const struct mr_type *type, struct mr_typed *cell, struct mr_time *out)
+enum mr_time_fault mr__type_time(const struct mr_type *type, struct slice text, struct slice rest, struct mr_time *out)
 {
-    return read_time(type, cell, &(struct tm){0}, out);
+    return read_time(type, text_trim(text), rest, &(struct tm){0}, out);
 }
 
 /* ---- keys ---- */
@@ -368,7 +368,6 @@ bool mr__type_key(const struct mr_type *type, struct mr_typed *cell, struct buf 
 {
     struct slice text = text_trim(cell->text);
     struct decimal number;
-    struct mr_time time;
     struct tm tm;
     if (text.n == 0 || type->kind == MR_KIND_TEXT) {
         struct buf space = {0};
@@ -381,11 +380,11 @@ bool mr__type_key(const struct mr_type *type, struct mr_typed *cell, struct buf 
         else
             mr__collate_number(out, &number, cell->is_reversed);
     } else {
-        if ((cell->fault = read_time(type, cell, &tm, &time))) return false;
+        if ((cell->fault = read_time(type, text, cell->rest, &tm, &cell->time))) return false;
         if (cell->spelling)
-            spell_time(cell->spelling == MR_SPELL_GROUP ? type->format : NULL, &tm, &time, out);
+            spell_time(cell->spelling == MR_SPELL_GROUP ? type->format : NULL, &tm, &cell->time, out);
         else
-            mr__collate_time(out, &time, cell->is_reversed);
+            mr__collate_time(out, &cell->time, cell->is_reversed);
     }
     return true;
 }

@@ -11,6 +11,7 @@ struct mr_type {
     enum mr_kind { MR_KIND_TEXT, MR_KIND_NUMBER, MR_KIND_TIME } kind;
     uint32_t column;               /* of the file */
     struct mr_time_format *format; /* NULL: the times of date.h */
+    bool counts_seconds;           /* The format is %s, so among those times, every number counts seconds. */
     const char *text;              /* as the user wrote it */
 };
 
@@ -57,12 +58,12 @@ struct mr_typed {
     bool is_reversed;
     enum mr_spelling spelling;
     enum mr_time_fault fault; /* becomes that of a time */
-    size_t taken;             /* becomes the bytes of `rest` that belong to the cell */
+    struct mr_time time;      /* likewise */
 };
 
 /* Returns false if the format lacks the day or the month that the period would print. */
 bool mr__type_has_period(const struct mr_type *type, enum mr_period period);
-enum mr_time_fault mr__type_time(const struct mr_type *type, struct mr_typed *cell, struct mr_time *out);
+enum mr_time_fault mr__type_time(const struct mr_type *type, struct slice text, struct slice rest, struct mr_time *out);
 /* Appends the key of a cell, whose number must be plain. Empty cells come last. Returns false if it has another type.
  */
 bool mr__type_key(const struct mr_type *type, struct mr_typed *cell, struct buf *out);

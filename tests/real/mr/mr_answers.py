@@ -92,25 +92,12 @@ class Tables(JobCase):
 
     def test_a_zone_after_a_time_is_not_ignored(self):
         job = "--field-separator=blanks", "--by=minute:1"
-        for zone, utc in ("+5:30", "06:30"), ("-5:00", "17:00"), ("+0", "12:00"), ("Started at Standard Time", "12:00"):
+        for zone, utc in ("+5:30", "06:30"), ("-5:00", "17:00"), ("Started at Standard Time", "12:00"):
             write("in", f"2024-05-31 12:00:00 {zone} text\n")
             self.assertEqual(self.job(*job).decode(), f"2024-05-31T{utc}\t1\n")
         for zone in "W. Europe Standard Time", "Tokyo Standard Time", "(British Summer Time)":
             write("in", f"2024-05-31 12:00:00 {zone} text\n")
             self.refused("not a time with a certain zone", *job)
-
-    def test_a_signed_digit_after_a_time_is_an_amount_only_beside_others(self):
-        blanks = "--field-separator=blanks"
-        for first, second in ("+2", "+2"), ("-5", "-4"), ("+0", "+1"), ("+5.5", "text"):
-            write("in", f"2024-05-31 12:00:00 {first} a\n2024-05-31 12:30:00 {second} b\n")
-            for use in "--by=hour:1", "--where=1<2024-05-31T11:00", "--sort-key=1,1t", "--compute=min:1":
-                self.refused("may be its zone or an amount", blanks, use, "--skip-bad=2")
-        self.assertEqual(self.job(blanks, "--columns=1,2", "--then", blanks, "--by=hour:1"), b"2024-05-31T12:00\t2\n")
-        write("in", "2024-05-31 12:00:00 +2 a\n")
-        self.assertEqual(self.job("--map=sed 's/ +2 / +02 /'", "--reducers=0", "--then", blanks, "--by=hour:1"),
-                         b"2024-05-31T10:00\t1\n")
-        write("in", "2024-05-31 12:00:00 +2 a\n" * 40 + "2024-05-31 12:30:00 37 b\n")
-        self.assertEqual(self.job(blanks, "--by=hour:1", "--split-size=111"), b"2024-05-31T12:00\t41\n")
 
     def test_an_empty_mount_point_among_the_inputs_keeps_the_output(self):
         for name in "in", "disk/a":

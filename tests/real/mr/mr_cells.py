@@ -106,8 +106,8 @@ class Agreement(JobCase):
         self.assertEqual(self.ranked(*CSV, "--by=k,v,w", "--sort-key=v,w:r"), [1, 2, 3])
 
     def test_cells_in_their_order(self):
-        for cells in ("0:05|9:55|9:55:30.5|10:05|1:15 pm|9pm|23:00|100:00|",
-                      "10.0.0.1|192.168.100.200|192.168.100.3|9.9.9.9", "1.2.10|3:10 to Yuma|MAY-123|May|Mayo 5",
+        for cells in ("00:05:00|09:55:00|09:55:30.5|10:05:00|23:00:00|",
+                      "10.0.0.1|192.168.100.200|192.168.100.3|9.9.9.9", "1.2.10|2023-05|MAY-123|May|Mayo 5",
                       "-1e400|-1e60|-11|-1.01|-1|-1e-40|-1e-41|0|1e-41|1e-40|1e-39|1|1.001|1.01|1e58|1e59|1e60|1e61"):
             cells = cells.split("|")
             write("in", "k,v\n" + "".join(f"{n},{cell}\n" for n, cell in reversed(list(enumerate(cells)))))
@@ -115,14 +115,19 @@ class Agreement(JobCase):
 
     def test_cells_without_a_certain_place(self):
         for cell in ("12/31/2023", "31.12.23", "1/5/24 9:55", "12/2023", "2023-5-1", "2023-02-30", "Apr 1 2000",
-                     "01-APR-00", "Mon, 1 Apr 2000", "1st April", "2024-05-31 08:15 ET", "9:55 CET"):
+                     "01-APR-00", "Mon, 1 Apr 2000", "1st April", "2024-05-31 08:15 ET", "9:55 CET", "9 p.m."):
             write("in", f'k,v\n1,"{cell}"\n')
             for job in SORT, (*CSV, "--by=v"), (*CSV, "--columns=v", "--map=identity", "--reduce=count"):
-                self.refused(f"'{cell}' is not a time", *job, "--sort-key=v")
+                self.refused(f"'{cell}'(, which looks like| is not a time)", *job, "--sort-key=v")
                 self.job(*job, "--sort-key=v:b")
         for first, second in ("$5", "€4"), ("5%", "0.07"), ("9:55", "10"), ("9:55", "2024-05-31"):
             write("in", f"k,v\n1,{first}\n2,{second}\n")
             self.refused("no common order", *SORT, "--sort-key=v", "--task-records=1")
+
+    def test_a_position_sorts_numbers_of_any_length(self):
+        cells = ["-" + "9" * 40000, "-1", "0." + "0" * 40000 + "1", ".5", "9" * 40000, "1" + "0" * 40000]
+        write("in", "".join(f"{n}\t{cell}\n" for n, cell in reversed(list(enumerate(cells)))))
+        self.assertEqual(self.ranked("--sort-key=2,2n"), list(range(len(cells))))
 
     def test_unique_keeps_each_spelling(self):
         write("in", "k,v\n1,1\n2,01\n3,1\n")

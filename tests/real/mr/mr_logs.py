@@ -103,7 +103,7 @@ class QuietNights(JobCase):
                 "--where=level=error --sort-key=error.code", "--where=level=error --columns=error.code",
                 "--where=level=error --by=error.code --then --header --sort-key=count:nr"]
         for job in jobs:
-            write("in", '{"level":"error","error":{"code":500,"at":0}}\n')
+            write("in", '{"level":"error","error":{"code":500,"at":1717143300}}\n')
             self.assertNotEqual(self.job(JSONL, *job.split()), b"")
             write("in", '{"level":"info"}\n{"level":"in\n')
             self.assertEqual(self.job(JSONL, "--skip-bad=1", *job.split(), warning="no line has the path"), b"")
@@ -166,7 +166,8 @@ class Periods(JobCase):
         times = [(first + datetime.timedelta(seconds=n)).astimezone(
             datetime.timezone(datetime.timedelta(minutes=rng.choice([0, 120, -210])))) for n in seconds]
         apache = [f"{time:%d/%b/%Y:%T %z}" for time in times]
-        logs = [([JSONL], "t", [json.dumps({"t": rng.choice([n, n + 0.5, str(n), f"{n}000e-3"])}) for n in seconds]),
+        logs = [([JSONL, "--type=t=time:%s"], "t",
+                 [json.dumps({"t": rng.choice([n, n + 0.5, str(n), f"{n}000e-3"])}) for n in seconds]),
                 ([JSONL], "a.t", [json.dumps({"a": {"t": text}}) for text in apache]),
                 (CSV, '"t, UTC"', ['"t, UTC"', *(time.isoformat() for time in times)]),
                 ([BLANKS], "4", [access_line(1, text) for text in apache]),
@@ -193,7 +194,7 @@ class Periods(JobCase):
     def test_a_cell_that_is_no_time_is_bad(self):
         for cell in ("17171433000", "2024-02-30", "[31/Mai/2024:08:15:00", "[31/May/2024:08:15:00 +2", "1e99", ".",
                      "+0200]", "-0700]"):
-            write("in", f"0\n{cell}\n")
+            write("in", f"1717143300\n{cell}\n")
             self.refused("line 2: .* is not a time", BLANKS, "--by=day:1")
 
     def test_a_line_that_is_cut_inside_its_time_is_bad(self):

@@ -5,7 +5,6 @@ import json
 import random
 import re
 import unittest
-from pathlib import Path
 
 from mr_case import JobCase, counters, write
 
@@ -40,7 +39,6 @@ TEXTS = {
     "digits and a clock": written("%Y%m%d %T"),
 }
 NUMBERS = {
-    "digits": written("%Y%m%d%H%M%S"),
     "seconds": count_of(1),
     "milliseconds": count_of(10 ** 3),
     "microseconds": count_of(10 ** 6),
@@ -58,8 +56,9 @@ class Agreement(JobCase):
     def labels(self, *job):
         return [int(label) for label in re.findall(rb"row(\d+)", self.job(*job))]
 
-    def check(self, layout, spellings, extremes=True):
+    def check(self, layout, spellings, extremes=True, typed=False):
         options, column, key, header, row = LAYOUTS[layout]
+        options = *options, *[f"--type={column}=time"] * typed
         rng = random.Random(1)
         times = [START + datetime.timedelta(seconds=n) for n in sorted(rng.sample(range(2 * 86400), 150))]
         texts = [rng.choice(spellings)(time) for time in times]
@@ -84,8 +83,8 @@ class Agreement(JobCase):
 
     def test_all_spellings_in_one_column(self):
         for layout in LAYOUTS:
-            self.check(layout, [*TEXTS.values(), NUMBERS["digits"], NUMBERS["seconds"]], extremes=False)
-            self.check(layout, [TEXTS["ISO"], TEXTS["log4j"], NUMBERS["milliseconds"]])
+            self.check(layout, [*TEXTS.values(), NUMBERS["seconds"]], extremes=False)
+            self.check(layout, [TEXTS["ISO"], TEXTS["log4j"], NUMBERS["milliseconds"]], typed=True)
 
 
 class Dates(JobCase):
@@ -129,9 +128,12 @@ class Dates(JobCase):
             write("in", f"2024-05-31 08:15:00 {word} x\n")
             self.refused("certain zone", BLANKS, "--by=hour:1")
         write("in", "2024-05-31 08:15:00 -5 x\n")
-        self.refused("may be its zone or an amount", BLANKS, "--by=hour:1")
+        self.refused("certain zone", BLANKS, "--by=hour:1")
         write("in", "2024-05-31 08:15:00 +1000\n2024-05-31 08:16:00 -17\n")
-        self.refused("can be a zone", BLANKS, "--by=hour:1", "--task-records=1")
+        for typed in [], ["--type=1=time"]:
+            for job in "--by=hour:1", "--where=1>2024-01-01", "--compute=max:1", "--sort-key=1,1" + "t" * (not typed):
+                self.refused(r"both '\+1000' and '-17', of which only one", BLANKS, job, *typed, "--task-records=1")
+        self.assertEqual(self.job(BLANKS, "--by=hour:1", "--type=1=time:%F %T"), b"2024-05-31T08:00\t2\n")
 
     def test_a_comma_after_the_seconds(self):
         write("in", "2016-09-28 04:30:30, Info\n2016-09-28T04:31:30, Info\n2016-09-28 04:32:30,5 Info\n")
@@ -142,47 +144,47 @@ class Dates(JobCase):
         self.assertEqual(self.job(BLANKS, "--by=hour:1", "--compute=count,max:1"),
                          b"2024-05-31T06:00\t2\t[2024-05-31 06:15:00,120]\n")
 
-    def test_an_uncertain_time_is_a_bad_row_in_every_use(self):
-        causes = {"08:15 CST": "certain zone", "08:15 -10": "certain zone", "08:15 UTC+02": "certain zone",
-                  "25:00": "time of day is invalid"}
-        for clock, cause in causes.items():
+    def test_an_uncertain_time_fails_every_use(self):
+        jobs = "--by=day:1", "--where=1>2024-01-01", "--compute=max:1", "--sort-key=1,1t"
+        for clock in "08:15 CST", "08:15 -10", "08:15 +2", "08:15 -3.5", "08:15 UTC+02":
             write("in", f"2024-05-31 07:00\n2024-05-31 {clock}\n")
-            for job in "--by=day:1", "--where=1>2024-01-01", "--compute=max:1", "--sort-key=1,1t":
-                self.refused("line 2: .*" + cause, BLANKS, job)
-            self.assertEqual(self.job(BLANKS, "--sort-key=1,1t", "--skip-bad=1"), b"2024-05-31 07:00\n")
+            for job in jobs:
+                self.refused("line 2: .*certain zone", BLANKS, job, "--skip-bad=1")
+        write("in", "2024-05-31 07:00\n2024-05-31 25:00\n")
+        for job in jobs:
+            self.refused("line 2: .*time of day is invalid", BLANKS, job)
+        self.assertEqual(self.job(BLANKS, "--sort-key=1,1t", "--skip-bad=1"), b"2024-05-31 07:00\n")
 
     def test_a_number_is_not_taken_for_a_day_of_1970(self):
-        for cell in ("200", "2024", "202405", "240531", "31052024", "20240531.0815", "45443.5", "202405310815"):
+        for cell in "0", "-1", "200", "2024", "202405", "240531", "31052024", "20240531.0815", "45443.5":
             write("in", f"1717143300\n{cell}\n")
-            self.refused(f"line 2: '{cell}' .* has one meaning", "--by=day:1")
-            self.refused("line 2: .*has one meaning.*option n", "--sort-key=1,1t")
-        write("in", "0\n-1\n999999999\n1717143300.5\n2024133108\n253402300799\n")
-        self.assertEqual(self.job("--by=month:1").split()[::2],
-                         [b"1969-12", b"1970-01", b"2001-09", b"2024-05", b"2034-02", b"9999-12"])
+            for job in "--by=day:1", "--sort-key=1,1t":
+                self.refused(f"line 2: .*'{cell}' .*has one meaning", job)
+        write("in", "999999999\n1717143300.5\n2024133108\n253402300799\n")
+        self.assertEqual(self.job("--by=month:1").split()[::2], [b"2001-09", b"2024-05", b"2034-02", b"9999-12"])
 
-    def test_a_placeholder_is_not_a_silent_day_of_1970(self):
-        for cell in "0", "-1":
+    def test_a_format_reads_any_count_of_seconds(self):
+        write("in", "0\n-1.5\n1e3\n2024053108\n")
+        job = "--type=1=time:%s", "--by=1", "--sort-key=1"
+        self.assertEqual(self.job(*job).decode().split()[::2],
+                         ["1969-12-31T23:59:58.5Z", "1970-01-01", "1970-01-01T00:16:40Z", "2034-02-20T12:58:28Z"])
+        write("in", "1717143300000\n")
+        self.refused("does not fit", *job)
+
+    def test_a_format_says_whether_a_number_is_a_date(self):
+        for cell, form in ("2024053108", "%H"), ("202405310815", "%H%M"), ("20240531081500", "%H%M%S"):
             write("in", f"1717143300\n{cell}\n")
-            for job in "--by=day:1", "--where=1<2024-01-01":
-                self.job(job)
-                self.assertRegex(self.said, "read as 1970 or before, as in .*line 2")
-
-    def test_other_rows_show_whether_a_number_is_an_hour_or_seconds(self):
-        write("in", "2024053108\n2024053199\n")
-        for split in "--task-records=1", "--task-records=2":
-            self.assertEqual(self.job("--by=day:1", split), b"2034-02-20\t2\n")
-        for job in "--where=1>2030-01-01", "--sort-key=1,1t":
-            self.assertEqual(self.job(job), Path("in").read_bytes())
-        write("in", "2024053108\n2024053109\n")
-        for job in "--by=day:1", "--where=1>2030-01-01":
-            self.refused("line 1: .* no other row shows which", job)
+            for job in "--by=day:1", "--where=1>2030-01-01", "--sort-key=1,1t":
+                self.refused("line 2: .*may be a date or a count", job, "--skip-bad=1")
+            write("in", f"{cell}\n")
+            self.assertEqual(self.job("--by=hour:1", f"--type=1=time:%Y%m%d{form}"), b"2024-05-31T08:00\t1\n")
 
     def test_a_column_counts_in_one_unit(self):
-        for other in "1717143300", "-4726080000", "-1":
-            write("in", f"1600000000000\n0\n{other}\n")
+        for other in "1717143300", "-4726080000":
+            write("in", f"1600000000000\n2024-05-31\n{other}\n")
             for job in "--by=day:1", "--where=1>=2024-05-31", "--sort-key=1,1t":
-                for split in "--task-records=1", "--task-records=3":
-                    self.refused("line 3: .*different units", job, split)
+                for more in "--task-records=1", "--task-records=3", "--type=1=time":
+                    self.refused("line 3: .*different units", job, more)
         write("in", "-47260800000\n")
         self.refused("has one meaning", "--by=month:1")
 
@@ -191,9 +193,10 @@ class Dates(JobCase):
         self.assertEqual(self.job("--where=1>1073741824"), b"500000000000\n1717143300\n")
         self.assertEqual(self.job("--compute=max:1"), b"500000000000\n")
 
-    def test_numbers_of_two_units_have_no_maximum_beside_a_date(self):
-        write("in", "2024-05-31\n1717400000\n1617400000000\n")
+    def test_numbers_have_no_maximum_beside_a_date(self):
+        write("in", "2024-05-31\n1717400000\n")
         self.refused("both dates and numbers", "--compute=max:1")
+        self.assertEqual(self.job("--compute=max:1", "--type=1=time"), b"1717400000\n")
 
 
 class SortKeys(JobCase):

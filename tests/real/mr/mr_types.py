@@ -63,6 +63,9 @@ class OrdinaryRows(Case):
         self.gives(joined, CSV + "--compute count --type id=number", "2")
         self.gives(",v\n0,a\n,v\n0,b\n", CSV + "--compute count", "2")
 
+    def test_keys_that_differ_in_case_punctuation_or_width_are_kept_apart(self):
+        self.gives("k\nUS\nus\nUS.\n\uff35S\n", CSV + "--by k", "US 1|US. 1|us 1|\uff35S 1")
+
     def test_an_emptied_cell_counts_once(self):
         self.gives("v\n1\nNA\n", CSV + "--missing NA --compute distinct:v,sum:v", "1 1")
         self.assertIn("1 cell emptied", self.said)
@@ -229,9 +232,20 @@ class Types(Case):
             for job in "--sort-key w", "--sort-key w:r --limit 1", "--by w --sort-key w":
                 self.fails(f"w\n{cells}\n", CSV + job, "looks like an amount.*--type w=text")
         self.gives("w\n9 kg\n10 kg\n", CSV + "--sort-key w --type w=text", "10 kg|9 kg")
-        for job in "--sort-key w --limit 1", "--by w --sort-key w --limit 1":
+        for job in "--sort-key w", "--by w --sort-key w --limit 1":
             self.fails("w\nunknown\n9 kg\n10 kg\n", CSV + job, "looks like an amount")
-        self.gives("w\nAcme\n3M\n", CSV + "--sort-key w --split-size 4", "3M|Acme")
+
+    def test_a_cell_with_two_readings_is_not_skipped(self):
+        for cell in "2024-05-31 08:15 CST", "2024053108":
+            self.fails(f"t\n2024-05-31\n{cell}\n", CSV + "--by day:t --skip-bad 1", "line 3: .*--type")
+        for cut in "+0", "+02:", "+02:0":
+            self.gives(f"t\n2024-05-31\n2024-05-31T08:15{cut}\n", CSV + "--by day:t --skip-bad 1", "2024-05-31 1")
+
+    def test_times_of_day(self):
+        self.gives("t\n10:05\n09:55\n", CSV + "--sort-key t", "09:55|10:05")
+        for cells in "59:30\n01:02:03", "10:05\n9:55":
+            self.fails(f"t\n{cells}\n", CSV + "--sort-key t --skip-bad 1", "no common order")
+        self.gives("t\n10:05\n9:55\n", CSV + "--sort-key t --type t=time:%H:%M", "9:55|10:05")
 
     def test_a_format_invents_nothing(self):
         for cell, form in ("1/2/24", "%m/%d/%Y"), ("240531", "%Y%m%d"), ("130", "%H%M"):
