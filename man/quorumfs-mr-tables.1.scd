@@ -212,6 +212,8 @@ A key is printed in one spelling. For example, 5.0 and 5e0 become 5, and the for
 In a join, *--type price=number* applies to each table that has a column named price. A column number, as in *--type
 3=number*, refers to the columns of the joined row. A column of *--on* without a type takes that of its partner.
 
+After a mapper of your own, a type applies only to *--sort-key*, and _COLUMN_ is the number of a field that it prints.
+
 [[ *Cells*
 :[ *Type*
 |  02134 and 02134-1234

@@ -13,22 +13,12 @@ static bool take(struct slice *text, uint8_t byte)
     return true;
 }
 
-static struct slice take_digits(struct slice *text)
-{
-    struct slice digits = {text->p, 0};
-    while (digits.n < text->n && text->p[digits.n] >= '0' && text->p[digits.n] <= '9') digits.n++;
-    *text = slice_after(*text, digits.n);
-    return digits;
-}
-
 bool mr__decimal_parse(struct slice text, struct decimal *out)
 {
     int64_t exponent = 0;
     text = text_trim(text);
-    *out = (struct decimal){.negative = take(&text, '-')};
-    if (!out->negative) take(&text, '+');
-    out->whole = take_digits(&text);
-    if (take(&text, '.')) out->fraction = take_digits(&text);
+    if (text.n > 1 && text.p[1] != '-') take(&text, '+');
+    text = slice_after(text, mr__decimal_prefix(text, out));
     if (text.n && !((take(&text, 'e') || take(&text, 'E')) && mr__number(text, &exponent))) return false;
     if (exponent > MR_DECIMAL_DIGITS_MAX || exponent < -MR_DECIMAL_DIGITS_MAX) return false;
     out->scale = (int64_t)out->fraction.n - exponent;

@@ -18,6 +18,20 @@ struct decimal {
 /* Parses all of `text`, apart from white space around it. */
 bool mr__decimal_parse(struct slice text, struct decimal *out);
 
+/* Parses the start of `text`: a minus, digits, a point and more digits, each of which may be absent. Returns its
+ * length. */
+static inline size_t mr__decimal_prefix(struct slice text, struct decimal *d)
+{
+    size_t first = text.n && text.p[0] == '-', at = first;
+    while (at < text.n && (uint8_t)(text.p[at] - '0') < 10) at++;
+    *d = (struct decimal){.whole = {first ? text.p + 1 : text.p, at - first}, .negative = first};
+    if (at < text.n && text.p[at] == '.') {
+        for (d->fraction.p = text.p + ++at; at < text.n && (uint8_t)(text.p[at] - '0') < 10; at++) d->fraction.n++;
+        d->scale = (int64_t)d->fraction.n;
+    }
+    return at;
+}
+
 /* Compares the values exactly. Returns a negative number, 0 or a positive number. */
 int mr__decimal_compare(const struct decimal *a, const struct decimal *b);
 

@@ -102,14 +102,6 @@ static struct slice select_key(struct sorting *s, const struct sort_key *key, st
     return text;
 }
 
-static const struct mr_type *type_of_key(const struct sorting *s, const struct sort_key *key, uint32_t flags)
-{
-    const struct context *x = s->context;
-    uint32_t field = key->from.field;
-    if (!x->rows->types->n || key->from.character > 1 || key->to.character) return NULL;
-    return mr__type_of_key(x->rows->types, field <= x->selection->count ? x->selection->columns[field - 1] : field, flags);
-}
-
 /* Further fields of the key decide between equal cells. */
 static void append_typed(struct sorting *s, const struct mr_type *type, const struct sort_key *key, uint32_t flags,
                          struct slice line)
@@ -131,7 +123,7 @@ static void append_key(struct sorting *s, const struct sort_key *key, uint32_t f
 {
     struct context *x = s->context;
     struct collator *c = &s->collator;
-    const struct mr_type *type = type_of_key(s, key, flags);
+    const struct mr_type *type = mr__type_of_key(x->rows->types, x->selection, key, flags);
     if (type) {
         append_typed(s, type, key, flags, line);
         return;
@@ -149,7 +141,7 @@ static void append_spellings(struct sorting *s, struct slice line)
     const struct order_format *order = &s->format->order;
     if (s->context->fields) line = buf_slice(s->context->fields);
     for (const struct sort_key *k = order->keys; k < order->keys + order->keys_n; k++)
-        if (mr__sorts_by_value(k->flags) && !type_of_key(s, k, k->flags))
+        if (mr__sorts_by_value(k->flags) && !mr__type_of_key(s->context->rows->types, s->context->selection, k, k->flags))
             mr__collator_append(&s->collator, 0, mr__collator_select(&s->collator, k, line));
 }
 

@@ -266,6 +266,7 @@ static bool has_new_rules(const struct job *j)
 {
     const struct format *f = &j->format;
     if (f->text.header && mr__fields_filled(mr__input_dialect(f), buf_slice(&f->table.header)) < 2) return true;
+    if (f->order.by_mapper && mr__flag_is_set(f, "numeric")) return true;
     return mr__fold_suits(j) || f->order.keys_n || f->table.query || (strcmp(j->map, "identity") == 0 && !mr__has_cells(f));
 }
 

@@ -9,11 +9,12 @@
 #include "mr/decimal.h"
 #include "mr/job/sortkey.h"
 #include "mr/tables/key_text.h"
+#include "mr/tables/types.h"
 #include "mr/util.h"
 
 #define INLINE static inline __attribute__((always_inline))
 
-enum { HEAD_DATE = 1, HEAD_ZERO = 0x80, HEAD_TEXT = 0xf0, HEAD_EMPTY };
+enum { HEAD_DATE = 1, HEAD_ZERO = MR_HEAD_ZERO, HEAD_TEXT = 0xf0, HEAD_EMPTY };
 
 /* How far the first byte of a number is from HEAD_ZERO. Between TINY and HUGE, it counts the places before the point.
  */
@@ -42,13 +43,12 @@ INLINE void put_number(struct buf *out, const struct decimal *d, bool is_reverse
     int64_t places = (int64_t)(digits - at) - d->scale, step = STEP_BELOW_ONE + places;
     uint8_t flip = d->negative != is_reversed ? UINT8_MAX : 0;
     step = step < STEP_TINY ? STEP_TINY : step > STEP_HUGE ? STEP_HUGE : step;
-    buf_reserve(out, digits + sizeof(uint32_t));
+    buf_reserve(out, 1 + sizeof(uint32_t) + digits);
     uint8_t *to = out->p + out->n;
     *to++ = (uint8_t)(flip ? HEAD_ZERO - step : HEAD_ZERO + step);
     if (step == STEP_TINY || step == STEP_HUGE) {
-        check(places > INT16_MIN && places < INT16_MAX);
-        *to++ = (uint8_t)((places - INT16_MIN) >> 8) ^ flip;
-        *to++ = (uint8_t)places ^ flip;
+        store_be32(to, (uint32_t)(places - INT32_MIN) ^ (flip ? UINT32_MAX : 0));
+        to += sizeof(uint32_t);
     }
     for (; at + 2 < end; at += 2) *to++ = (uint8_t)(20 * digit_at(d, at) + 2 * digit_at(d, at + 1) + 1) ^ flip;
     *to++ = (uint8_t)(20 * digit_at(d, at) + (at + 1 < end ? 2 * digit_at(d, at + 1) : 0)) ^ flip;
@@ -85,19 +85,6 @@ void mr__collate_text(struct buf *out, struct slice text, bool is_reversed)
     put_u8(&c.out, text.n ? HEAD_TEXT : HEAD_EMPTY);
     if (text.n) mr__collator_append(&c, is_reversed ? SORT_REVERSE : 0, text);
     *out = c.out;
-}
-
-/* It is mr__decimal_parse() for digits with a minus and a point at most. */
-INLINE bool parse_plain(struct slice cell, struct decimal *d)
-{
-    size_t first = cell.p[0] == '-', at = first;
-    while (at < cell.n && (uint8_t)(cell.p[at] - '0') < 10) at++;
-    *d = (struct decimal){.whole = {cell.p + first, at - first}, .negative = first};
-    if (at < cell.n && cell.p[at] == '.') {
-        for (d->fraction.p = cell.p + ++at; at < cell.n && (uint8_t)(cell.p[at] - '0') < 10; at++) d->fraction.n++;
-        d->scale = (int64_t)d->fraction.n;
-    }
-    return at == cell.n && d->whole.n && at <= MR_DECIMAL_DIGITS_MAX;
 }
 
 static bool has_digit(struct slice cell)
@@ -204,7 +191,8 @@ void mr__collator_append_cell(struct collator *c, size_t index, uint32_t flags, 
         if (cell.n) mr__collator_append(c, flags, cell);
         return;
     }
-    if (!(flags & SORT_TIME) && parse_plain(cell, &number) && (c->numbers != NUMBERS_COMMA || !number.fraction.p))
+    bool is_plain = !(flags & SORT_TIME) && mr__decimal_prefix(cell, &number) == cell.n && number.whole.n;
+    if (is_plain && (c->numbers != NUMBERS_COMMA || !number.fraction.p))
         put_number(&c->out, &number, flags & SORT_REVERSE);
     else
         form = put_other(c, use, flags, cell);
@@ -216,4 +204,19 @@ void mr__collator_append_cell(struct collator *c, size_t index, uint32_t flags, 
         mr__collator_append(c, flags & SORT_REVERSE,
                             text_ascii_prefix(cell) == cell.n ? cell : mr__composed(cell, &c->filtered));
     }
+}
+
+/* Further fields of the key decide between equal cells. */
+void mr__collator_append_typed(struct collator *c, size_t index, const struct mr_type *type, const struct sort_key *key,
+                               struct slice line)
+{
+    struct sort_key first = {.from.field = key->from.field, .to.field = key->from.field, .flags = SORT_CELL};
+    struct mr_typed cell = {.is_reversed = key->flags & SORT_REVERSE};
+    cell.text = mr__drop_padded_quotes(c->dialect, mr__collator_select(c, &first, line));
+    cell.rest = c->rest;
+    bool fits = mr__type_key(type, &cell, &c->out) ||
+                (type->kind == MR_KIND_NUMBER && c->numbers && put_written_number(c, cell.text, cell.is_reversed));
+    if (!fits && !c->problem.n) mr__type_complain(type, &cell, &c->problem);
+    if (fits) mr__forms_note_time(&c->forms, mr__use(MR_USE_SORT_KEY, index), &cell.time, cell.text);
+    if (!mr__key_is_field(key)) mr__collator_append(c, key->flags & SORT_REVERSE, mr__collator_select(c, key, line));
 }

@@ -7,9 +7,8 @@
 
 #include "mr/decimal.h"
 #include "mr/job/sortkey.h"
+#include "mr/tables/types.h"
 #include "mr/util.h"
-
-enum { SIGN_NEGATIVE = 0x7f, SIGN_ZERO = 0x80, SIGN_POSITIVE = 0x81 };
 
 void mr__collator_free(struct collator *c)
 {
@@ -20,6 +19,7 @@ void mr__collator_free(struct collator *c)
     buf_free(&c->next);
     buf_free(&c->problem);
     buf_free(&c->forms.seen);
+    mr__field_types_free(c->types);
 }
 
 void mr__collator_refuse(struct collator *c, struct slice cell, const char *fault, const char *advice)
@@ -30,12 +30,6 @@ void mr__collator_refuse(struct collator *c, struct slice cell, const char *faul
 static size_t skip_blanks(struct slice text, size_t at)
 {
     while (at < text.n && (text.p[at] == ' ' || text.p[at] == '\t')) at++;
-    return at;
-}
-
-static size_t skip_digits(struct slice text, size_t at)
-{
-    while (at < text.n && text.p[at] >= '0' && text.p[at] <= '9') at++;
     return at;
 }
 
@@ -109,48 +103,26 @@ static void invert(struct buf *b, size_t from)
     for (size_t i = from; i < b->n; i++) b->p[i] = (uint8_t)~b->p[i];
 }
 
-/* Encodes a decimal number of any length as its sign, the length of its integer part, and its digits. Like the other
- * number encoders, it returns how much of the text it has used. */
+/* Like the other number encoders, it returns how much of the text it has used. */
 static size_t put_decimal(struct buf *out, struct slice text)
 {
-    size_t at = skip_blanks(text, 0);
-    bool negative = at < text.n && text.p[at] == '-';
-    for (at += negative; at < text.n && text.p[at] == '0';) at++;
-    size_t end = skip_digits(text, at);
-    struct slice whole = slice_after(slice_of(text.p, end), at);
-    struct slice fraction = {0};
-    if (end < text.n && text.p[end] == '.') {
-        at = end + 1;
-        end = skip_digits(text, at);
-        fraction = slice_sub(text, at, end - at);
-    }
-    while (fraction.n && fraction.p[fraction.n - 1] == '0') fraction.n--;
-    if (whole.n + fraction.n == 0) {
-        put_u8(out, SIGN_ZERO);
-        return end;
-    }
-    put_u8(out, negative ? SIGN_NEGATIVE : SIGN_POSITIVE);
-    size_t magnitude = out->n;
-    store_be32(buf_extend(out, sizeof(uint32_t)), (uint32_t)whole.n);
-    put_bytes(out, whole);
-    put_bytes(out, fraction);
-    if (negative) {
-        put_u8(out, 0);
-        invert(out, magnitude);
-    }
-    return end;
+    struct decimal number;
+    size_t start = skip_blanks(text, 0), length = mr__decimal_prefix(slice_after(text, start), &number);
+    mr__collate_number(out, &number, false);
+    return start + length;
 }
 
 /* The signed rank of the unit comes before the number. `out` must be empty. */
 static size_t put_human(struct buf *out, struct slice text)
 {
     struct slice units = slice_str("KMGTPEZY");
-    put_u8(out, SIGN_ZERO);
+    put_u8(out, MR_HEAD_ZERO);
     size_t end = put_decimal(out, text);
     if (end == text.n) return end;
     size_t rank = mr__find(units, text.p[end] == 'k' ? 'K' : text.p[end]);
     if (rank == units.n) return end;
-    out->p[0] = (uint8_t)(SIGN_ZERO + (out->p[1] - SIGN_ZERO) * (int)(rank + 1));
+    int sign = (out->p[1] > MR_HEAD_ZERO) - (out->p[1] < MR_HEAD_ZERO);
+    out->p[0] = (uint8_t)(MR_HEAD_ZERO + sign * (int)(rank + 1));
     return end + 1;
 }
 

@@ -129,6 +129,7 @@ static void apply_input(struct job *j, const struct mr_settings *s)
     if (s->query && (s->query->comment || s->query->fills_rows || s->query->types.n)) {
         f->table.rules = xmalloc(sizeof *f->table.rules);
         *f->table.rules = (struct row_rules){.comment = (uint8_t)s->query->comment, .fills_rows = s->query->fills_rows};
+        f->table.rules->types_pairs = !mr__program_is_built_in(j->map);
         put_bytes(&f->table.rules->types, slice_of(s->query->types.p, s->query->types.n));
     }
     f->table.columns = s->columns ? str_printf("%s", s->columns) : NULL;
@@ -253,6 +254,7 @@ static void code_rules(struct codec c, struct table_format *table)
     if (!t) return;
     code_u8(c, t->comment);
     code_at_most(c, t->fills_rows, 1);
+    code_at_most(c, t->types_pairs, 1);
     code_buf32(c, t->types);
     codec_expect(c, !t->types.n || !t->types.p[t->types.n - 1]);
 }

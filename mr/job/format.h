@@ -72,6 +72,7 @@ struct mr_join {
 struct row_rules {
     uint8_t comment;  /* --comment; 0: none */
     bool fills_rows;  /* --fill-rows */
+    bool types_pairs; /* The types are those of the fields that the user's mapper prints. */
     struct buf types; /* each --type with a NUL (tables/types.h) */
 };
 

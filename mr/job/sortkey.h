@@ -8,6 +8,7 @@
 #include "mr/tables/number.h"
 
 struct decimal;
+struct mr_type;
 
 #define MR_SORT_KEYS_MAX 16U
 
@@ -75,7 +76,8 @@ struct collator {
     bool pads;                 /* A field that the line lacks is empty. */
     bool has_limit;            /* --limit hides the rows that would show a mistaken order. */
     struct mr_forms forms;
-    struct slice rest; /* the fields in which the time that was last selected may continue */
+    struct slice rest;            /* the fields in which the time that was last selected may continue */
+    struct mr_field_types *types; /* NULL unless its user needs them; it owns them */
     struct buf out;
     struct buf problem; /* why a key has no certain place. The caller checks and clears it. */
     bool is_ambiguous;  /* --skip-bad must not hide that problem */
@@ -100,12 +102,18 @@ struct slice mr__collated_first(struct slice encoded);
 /* The same as mr__collator_append() for the sort key `index`, whose flags have SORT_CELL or SORT_TIME. */
 void mr__collator_append_cell(struct collator *c, size_t index, uint32_t flags, struct slice cell);
 
+#define MR_HEAD_ZERO 0x80 /* the first byte of the number 0; that of a negative number is lower */
+
 /* The same for a cell whose type is known. The number must be plain, and the text may be empty. */
 void mr__collate_number(struct buf *out, const struct decimal *number, bool is_reversed);
 void mr__collate_time(struct buf *out, const struct mr_time *time, bool is_reversed);
 void mr__collate_text(struct buf *out, struct slice text, bool is_reversed);
 
-/* The same for any flags. */
+/* Selects the sort key `index` from a line and appends it, if its first field has this type. */
+void mr__collator_append_typed(struct collator *c, size_t index, const struct mr_type *type, const struct sort_key *key,
+                               struct slice line);
+
+/* The same as mr__collator_append_cell() for any flags. */
 void mr__collator_append_key(struct collator *c, size_t index, uint32_t flags, struct slice text);
 
 /* Sets the problem, unless there is one. `fault` is a predicate for the cell. */

@@ -93,10 +93,11 @@ static const char *check_cells(const struct job *j)
         return "--comment cannot be the field separator, a quote or a line end";
     if (mr__rules(f)->fills_rows && (!f->text.header || !mr__program_is_built_in(j->map)))
         return "--fill-rows applies only to a built-in mapper with --header";
-    bool compares = f->order.keys_n ? f->order.by_mapper : mr__program_is_built_in(j->map) && mr__has_cells(f);
-    if (mr__rules(f)->types.n && !compares)
-        return "--type applies only to a built-in mapper that reads a table, and with --sort-key only to the mapper "
-               "sort";
+    if (mr__rules(f)->types.n && !f->order.keys_n && !(mr__program_is_built_in(j->map) && mr__has_cells(f)))
+        return "--type applies only to --sort-key, and to a built-in mapper that reads a table";
+    if (mr__rules(f)->types.n && mr__order_wraps(f) && f->order.keys_n && t->layout.numbers == NUMBERS_COMMA &&
+        !f->sums)
+        return "only the mapper sort orders by --type with a decimal comma; sort the result with --then --app sort";
     if (mr__rules(f)->types.n && j->combine && strcmp(j->combine, j->reduce) != 0 && t->summary > MR_SUMMARY_COUNT)
         return "--type does not apply to a combiner for another reducer; omit --combine";
     return NULL;

@@ -2,6 +2,7 @@
 #include "mr/shuffle/order.h"
 
 #include "mr/tables/query.h"
+#include "mr/tables/types.h"
 #include "mr/util.h"
 
 /* Only with TAB as the separator do the fields of the value continue those of the key. */
@@ -42,7 +43,13 @@ bool mr__order_regroups_ties(const struct format *f)
 
 static void append_key(struct collator *c, const struct format *f, const struct sort_key *key, struct slice text)
 {
-    mr__collator_append_key(c, (size_t)(key - f->order.keys), key->flags, mr__collator_select(c, key, text));
+    size_t index = (size_t)(key - f->order.keys);
+    const struct mr_type *type =
+        c->types ? mr__type_of_key(&c->types->types, &c->types->columns, key, key->flags) : NULL;
+    if (type)
+        mr__collator_append_typed(c, index, type, key, text);
+    else
+        mr__collator_append_key(c, index, key->flags, mr__collator_select(c, key, text));
 }
 
 /* The leading sort keys order the pair's key, and the key itself breaks their ties, which keeps equal keys together.
@@ -53,9 +60,11 @@ static size_t encode(struct order_wrapper *w, const struct format *f, struct sli
     const struct sort_key *end = next + f->order.keys_n;
     struct collator *c = &w->collator;
     c->dialect = mr__key_dialect(f);
-    c->pads = mr__has_names(f) || f->table.columns || mr__divides_at_blanks(f); /* The mapper has checked the row. */
+    c->pads = f->table.key_texts[0] || f->table.columns || mr__divides_at_blanks(f); /* Identity has checked the row. */
     c->has_limit = mr__limit(f) != UINT64_MAX;
-    if (!f->sums) c->numbers = f->table.layout.numbers ? f->table.layout.numbers : NUMBERS_FOUND;
+    if (f->table.rules && !c->types) c->types = mr__field_types_new(f);
+    if (!f->sums && !mr__rules(f)->types_pairs)
+        c->numbers = f->table.layout.numbers ? f->table.layout.numbers : NUMBERS_FOUND;
     for (; next < end && !lies_in_value(f, next); next++) append_key(c, f, next, key);
     if (next > f->order.keys) mr__collator_append(c, 0, key);
     size_t grouping = c->out.n;

@@ -1,33 +1,18 @@
 /* cells.c - see cells.h. */
 #include "mr/tables/cells.h"
 
-#include <ctype.h>
-
 #include "mr/job/format.h"
 #include "mr/util.h"
 
-/* Accepts a signed number with a percent or currency sign, such as -5%, -$1.50 or -1,50 €. */
-static bool is_amount(struct slice cell)
-{
-    static const char *const units[] = {"%", "$", "€", "£", "¥", "\u00a0%", "\u00a0€"};
-    if (cell.p[0] != '-' && cell.p[0] != '+') return false;
-    struct slice rest = slice_after(cell, 1);
-    for (size_t i = 0; i < sizeof units / sizeof *units; i++) {
-        struct slice unit = slice_str(units[i]);
-        if (rest.n <= unit.n) continue;
-        if (slice_eq(slice_after(cell, cell.n - unit.n), unit) && mr__is_number(slice_of(cell.p, cell.n - unit.n)))
-            return true;
-        if (mr__starts_with(rest, unit) && isdigit(rest.p[unit.n]) && mr__is_number(slice_after(rest, unit.n)))
-            return true;
-    }
-    return false;
-}
-
+/* A number is none, also with a percent or currency sign, as in -5%, -$1.50 or -1,50 €. */
 static bool is_formula(struct slice cell)
 {
-    size_t at = 0;
-    while (at < cell.n && cell.p[at] <= ' ') at++;
-    return at < cell.n && strchr("=+-@", cell.p[at]) && !mr__is_number(cell) && !is_amount(slice_after(cell, at));
+    struct buf space = {0};
+    while (cell.n && cell.p[0] <= ' ') cell = slice_after(cell, 1);
+    if (cell.n == 0 || !strchr("=+-@", cell.p[0]) || mr__is_number(cell)) return false;
+    bool is_amount = mr__number_take_sign(&cell, &space) && mr__is_number(cell);
+    buf_free(&space);
+    return !is_amount;
 }
 
 /* Depending on its language, a spreadsheet also divides rows at semicolons and TABs. */

@@ -312,9 +312,13 @@ static void add_sort_keys(const struct mr_app *app, const struct selection *sele
     const char *key = mr__format_param(f, "key");
     int64_t field = 1;
     /* Other lines are sorted as by sort(1). */
-    if (!f->text.header && !f->table.layout.numbers && !mr__sorts_groups(f)) return;
-    for (const struct sort_key *k = f->order.keys; k < f->order.keys + f->order.keys_n; k++)
-        if (mr__sorts_numbers(k->flags, numeric)) mr__rows_add_column(rows, selection, k->from.field);
+    bool reads_cells = f->text.header || f->table.layout.numbers || mr__sorts_groups(f);
+    for (const struct sort_key *k = f->order.keys; k < f->order.keys + f->order.keys_n; k++) {
+        const struct mr_type *type = mr__type_of_key(rows->types, selection, k, mr__sort_flags(f, k));
+        if (type ? type->kind == MR_KIND_NUMBER : reads_cells && mr__sorts_numbers(k->flags, numeric))
+            mr__rows_add_column(rows, selection, k->from.field);
+    }
+    if (!reads_cells) return;
     if (numeric && !f->order.keys_n && (!key || (mr__number(slice_str(key), &field) && field > 0 && field < INT32_MAX)))
         mr__rows_add_column(rows, selection, (uint32_t)field);
 }

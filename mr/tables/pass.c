@@ -73,11 +73,9 @@ static struct source_field source_of(struct mr_pass *p, uint32_t field)
 {
     size_t column = p->selection->count ? p->selection->columns[field - 1] : field;
     p->least = max_u64(p->least, column);
-    const struct mr_type *type = mr__type_of(p->rows->types, (uint32_t)column);
-    bool is_period = field <= p->keys_n && p->selection->periods && p->selection->periods[field - 1].period;
-    return (struct source_field){.index = column - 1,
-                                 .column = mr__rows_column(p->rows, field),
-                                 .type = mr__type_spells(type) && !is_period ? type : NULL};
+    const struct mr_type *type = mr__type_of_field(p->rows->types, p->selection, field);
+    return (struct source_field){
+        .index = column - 1, .column = mr__rows_column(p->rows, field), .type = mr__type_spells(type) ? type : NULL};
 }
 
 /* Returns false if only the mapper can read the value. */
@@ -124,7 +122,7 @@ static void plan_sort(struct mr_pass *p, const struct format *f)
     for (const struct sort_key *key = f->order.keys; key < f->order.keys + f->order.keys_n; key++, field++) {
         *field = source_of(p, key->from.field);
         field->flags = mr__sort_flags(f, key);
-        field->type = mr__type_of_key(p->rows->types, (uint32_t)field->index + 1, field->flags);
+        field->type = mr__type_of_key(p->rows->types, p->selection, key, field->flags);
         if (!mr__sorts_numbers(field->flags, false)) field->column = NULL;
     }
     size_t first = p->keys_n ? p->keys_n + p->values_n : 0;

@@ -6,7 +6,6 @@
 
 #include "mr/shuffle/collect.h"
 #include "mr/tables/account.h"
-#include "mr/tables/columns.h"
 #include "mr/tables/query.h"
 #include "mr/tables/types.h"
 #include "mr/util.h"
@@ -17,24 +16,19 @@ struct mr_ranking {
     struct merge_options space;
     struct collator collator;
     struct collect *rows;
-    struct mr_types types;
-    struct selection columns; /* of the input, if it has types */
-    struct format *plain;     /* for the collector, which needs only the limit */
+    struct format *plain; /* for the collector, which needs only the limit */
 };
 
 /* Keys other than periods keep the type of their column, and so do min and max. */
 static const struct mr_type *type_of_field(const struct mr_ranking *r, uint32_t field)
 {
     const struct mr_query *q = r->format->table.query;
-    size_t index = field - 1;
-    if (!r->columns.count || index >= q->keys_n + q->figures_n) return NULL;
-    if (index >= q->keys_n) {
-        const struct mr_figure *figure = &q->figures[index - q->keys_n];
-        if (figure->function != MR_MIN && figure->function != MR_MAX) return NULL;
-        index = q->keys_n + figure->value;
-    }
-    if (r->columns.periods && r->columns.periods[index].period) return NULL;
-    return mr__type_of(&r->types, r->columns.columns[index]);
+    const struct mr_field_types *t = r->collator.types;
+    if (!t || field > q->keys_n + q->figures_n) return NULL;
+    if (field <= q->keys_n) return mr__type_of_field(&t->types, &t->columns, field);
+    const struct mr_figure *figure = &q->figures[field - q->keys_n - 1];
+    if (figure->function != MR_MIN && figure->function != MR_MAX) return NULL;
+    return mr__type_of_field(&t->types, &t->columns, (uint32_t)(q->keys_n + figure->value + 1));
 }
 
 /* Figures have a decimal point, as do keys with a type, while other keys are copied from the input. Without options,
@@ -49,12 +43,11 @@ static void append_rank(struct mr_ranking *r, struct sort_key key, struct slice 
         if (by_value) key.to.field = key.from.field;
         c->numbers = key.from.field > q->keys_n ? NUMBERS_UNCHANGED : mr__cell_numbers(r->format);
         const struct mr_type *type = by_value ? type_of_field(r, key.from.field) : NULL;
-        struct slice cell = mr__collator_select(c, &key, row);
-        struct mr_typed typed = {.text = cell, .is_reversed = key.flags & SORT_REVERSE};
-        if (!type)
-            mr__collator_append_key(c, key.from.field, key.flags | (by_value ? SORT_CELL : 0U), cell);
-        else if (!mr__type_key(type, &typed, &c->out) && !c->problem.n)
-            mr__type_complain(type, &typed, &c->problem);
+        if (type)
+            mr__collator_append_typed(c, key.from.field, type, &key, row);
+        else
+            mr__collator_append_key(c, key.from.field, key.flags | (by_value ? SORT_CELL : 0U),
+                                    mr__collator_select(c, &key, row));
     }
 }
 
@@ -73,20 +66,6 @@ static void take_row(struct sink *sink, struct slice row)
     sink->err = mr__collect_error(r->rows, &(struct slice){0});
 }
 
-/* The planner has checked the names, of which the joined rows may lack one. An input without a header has no rows to
- * rank. */
-static void open_types(struct mr_ranking *r)
-{
-    const struct format *f = r->format;
-    struct slice header = buf_slice(f->input == MR_IN_JSONL ? &f->table.query->paths : &f->table.header);
-    struct buf unused = {0};
-    struct dialect d = f->table.join.kind ? r->collator.dialect : mr__input_dialect(f);
-    mr__types_open(&r->types, f, d, header, &unused);
-    if (r->types.n && f->table.columns && mr__selection_of_job(f, &r->columns, d, header, "", &unused) < 0)
-        r->columns.count = 0;
-    buf_free(&unused);
-}
-
 struct mr_ranking *mr__ranking_new(const struct program_context *c, const struct merge_options *space)
 {
     struct mr_ranking *r = xmalloc(sizeof *r);
@@ -95,7 +74,7 @@ struct mr_ranking *mr__ranking_new(const struct program_context *c, const struct
     r->collator.forms.account = mr__account_of(c->counters, c->format);
     buf_reserve(&r->collator.out, 1);
     r->collator.has_limit = c->format->table.query->limit != 0;
-    open_types(r);
+    if (mr__rules(c->format)->types.n) r->collator.types = mr__field_types_new(c->format);
     r->plain = memcpy(xmalloc(sizeof *r->plain), &mr__format_default, sizeof *r->plain);
     r->plain->table.query = xcalloc(1, sizeof *r->plain->table.query);
     r->plain->table.query->limit = c->format->table.query->limit;
@@ -141,8 +120,6 @@ int mr__ranking_finish(struct mr_ranking *r, int rc, struct sink *out, struct bu
     unlink(path);
     free(path);
     mr__collator_free(&r->collator);
-    mr__types_free(&r->types);
-    mr__selection_free(&r->columns);
     mr__format_free(r->plain);
     free(r->plain);
     free(r);

@@ -135,7 +135,7 @@ int mr__rows_open(struct mr_rows *r, enum mr_join_side side, struct buf *why)
         r->account->read += rows;
         mr__account_note(r->account, MR_ROWS_HEADER, rows, r->place, (struct slice){0});
     }
-    if (f->text.header && !r->width) return 0;
+    if ((f->text.header && !r->width) || mr__rules(f)->types_pairs) return 0;
     int rc = f->table.join.kind ? mr__types_of_join(r->types, f, side, why)
                                 : mr__types_open(r->types, f, r->dialect, header, why);
     r->space->typed = xcalloc(r->types->n + 1, sizeof *r->space->typed);
@@ -929,7 +929,7 @@ static bool mistakes_unit(struct mr_rows *r, const struct mr_condition *c, struc
 {
     struct mr_time time;
     enum mr_time_fault fault = mr__time_read(cell, NULL, &time);
-    if (fault != MR_TIME_DATE_OR_COUNT && (fault || !time.unit || text_trim(cell).p[0] == '-')) return false;
+    if (fault != MR_TIME_DATE_OR_COUNT && (fault || !time.unit)) return false;
     buf_clear(&r->problem);
     buf_printf(&r->problem,
                "'%s' and %s may be times in different units; write the condition with a date such as "

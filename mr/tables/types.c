@@ -8,7 +8,6 @@
 #include <time.h>
 
 #include "mr/decimal.h"
-#include "mr/tables/columns.h"
 #include "mr/tables/key_text.h"
 #include "mr/tables/query.h"
 #include "mr/tables/zone.h"
@@ -154,6 +153,7 @@ static int refuse_name(const struct mr_type *type, struct slice header, struct b
 int mr__types_open(struct mr_types *t, const struct format *f, struct dialect d, struct slice header, struct buf *why)
 {
     int rc = parse_all(t, f, why);
+    if (mr__rules(f)->types_pairs) header = (struct slice){0};
     for (struct mr_type *type = t->v; type < t->v + t->n; type++) {
         type->column = mr__find_column(name_of(type), d, header);
         if (!type->column && rc == 0) rc = refuse_name(type, header, why);
@@ -219,6 +219,35 @@ const struct mr_type *mr__type_of(const struct mr_types *t, uint32_t column)
     for (size_t i = t->n; i-- > 0;)
         if (t->v[i].column == column) return &t->v[i];
     return NULL;
+}
+
+/* The planner has checked the names, of which the joined rows may lack one. An input without a header has no rows. */
+struct mr_field_types *mr__field_types_new(const struct format *f)
+{
+    struct mr_field_types *t = xcalloc(1, sizeof *t);
+    struct slice header = buf_slice(f->input == MR_IN_JSONL ? &f->table.query->paths : &f->table.header);
+    struct buf unused = {0};
+    struct dialect d = mr__input_dialect(f);
+    if (f->table.join.kind) d = (struct dialect){.separator = '\t', .csv = f->table.join.quotes};
+    mr__types_open(&t->types, f, d, header, &unused);
+    if (f->table.columns && mr__selection_of_job(f, &t->columns, d, header, "", &unused) < 0) mr__types_free(&t->types);
+    buf_free(&unused);
+    return t;
+}
+
+void mr__field_types_free(struct mr_field_types *t)
+{
+    if (!t) return;
+    mr__types_free(&t->types);
+    mr__selection_free(&t->columns);
+    free(t);
+}
+
+const struct mr_type *mr__type_of_field(const struct mr_types *t, const struct selection *s, uint32_t field)
+{
+    if (!s->count) return mr__type_of(t, field);
+    return field > s->count || (s->periods && s->periods[field - 1].period) ? NULL
+                                                                            : mr__type_of(t, s->columns[field - 1]);
 }
 
 /* ---- reading a time ---- */

@@ -6,6 +6,7 @@
 #define QFS_MR_TABLES_TYPES_H
 
 #include "mr/job/format.h"
+#include "mr/tables/columns.h"
 
 struct mr_type {
     enum mr_kind { MR_KIND_TEXT, MR_KIND_NUMBER, MR_KIND_TIME } kind;
@@ -35,15 +36,29 @@ int mr__types_of_join(struct mr_types *t, const struct format *f, enum mr_join_s
 void mr__types_free(struct mr_types *t);
 /* Returns the last type that was given for a column, or NULL. */
 const struct mr_type *mr__type_of(const struct mr_types *t, uint32_t column);
+/* The same for a field of a selection, which may be empty. A period has no type. */
+const struct mr_type *mr__type_of_field(const struct mr_types *t, const struct selection *s, uint32_t field);
+
+/* The types of the fields that a job selects, for those who sort them after its mapper. */
+struct mr_field_types {
+    struct mr_types types;
+    struct selection columns;
+};
+
+struct mr_field_types *mr__field_types_new(const struct format *f);
+void mr__field_types_free(struct mr_field_types *t);
 
 /* `type` may be NULL. Returns true if equal values of its column may be written in several ways. */
 static inline bool mr__type_spells(const struct mr_type *type) { return type && type->kind != MR_KIND_TEXT; }
 /* Likewise. Returns true if its cells are no numbers, so that min and max need them ranked. */
 static inline bool mr__type_ranks(const struct mr_type *type) { return type && type->kind != MR_KIND_NUMBER; }
-/* Returns the type by which a sort key with these flags orders its column, or NULL. Its options override the type. */
-static inline const struct mr_type *mr__type_of_key(const struct mr_types *t, uint32_t column, uint32_t flags)
+/* Returns the type by which a sort key with these flags orders its field of a selection, or NULL. Its options override
+ * the type. */
+static inline const struct mr_type *mr__type_of_key(const struct mr_types *t, const struct selection *s,
+                                                    const struct sort_key *key, uint32_t flags)
 {
-    return mr__sorts_plainly(flags) || mr__sorts_by_value(flags) ? mr__type_of(t, column) : NULL;
+    if (!t->n || key->from.character > 1 || key->to.character) return NULL;
+    return mr__sorts_plainly(flags) || mr__sorts_by_value(flags) ? mr__type_of_field(t, s, key->from.field) : NULL;
 }
 
 enum mr_spelling {

@@ -195,8 +195,7 @@ void mr__handoff_types(const struct job *earlier, const struct mr_options *o, co
     struct slice list = buf_slice(&mr__rules(&earlier->format)->types), name;
     bool sorts = mr__names_summary(o->map) || (o->map && strcmp(o->map, "sort") == 0) || (s->query && s->query->by);
     bool compares =
-        s->join.with_n || (selects_columns(s) && o->map &&
-                           (sorts || (mr__program_is_built_in(o->map) && !s->extras.sort_keys_n && !o->combine)));
+        s->join.with_n || (selects_columns(s) && o->map && (sorts || (mr__program_is_built_in(o->map) && !o->combine)));
     for (const char *text; compares && (text = mr__type_next(&list, &name));) {
         bool has_names = s->extras.header || o->input_format == MR_IN_JSONL;
         if (has_names) pass_type_of_extremes(&earlier->format, text, name, types, words);

@@ -247,6 +247,23 @@ class Types(Case):
             self.fails(f"t\n{cells}\n", CSV + "--sort-key t --skip-bad 1", "no common order")
         self.gives("t\n10:05\n9:55\n", CSV + "--sort-key t --type t=time:%H:%M", "9:55|10:05")
 
+    def test_sort_keys_of_other_mappers(self):
+        for how in "", " --reducers 2 --partition range":
+            self.gives(DAYS, US + "--columns d,k --reduce sort --sort-key d --where d!=" + how,
+                       "11/05/2023 a|12/31/2023 a|1/2/2024 b")
+            self.gives(DAYS, US + "--columns d --reduce count --sort-key d:r --where d!=" + how,
+                       "01/02/2024 1|12/31/2023 1|11/05/2023 1")
+        command = CSV + "--map 'sed 1d' --reduce sort --sort-key 1,1 --sort-key 2,2 --type "
+        self.gives(DAYS, command + "2=time:%m/%d/%Y", "a,11/05/2023|a,12/31/2023|b,1/2/2024|c,")
+        self.fails(DAYS, command.replace("sed 1d", "sed 1d | tr , :") + "2=text", "by field 2, which it lacks")
+        self.fails(DAYS, command + "2=number", "'12/31/2023' does not fit")
+        self.fails(DAYS, command + "d=text", "names no column")
+        self.gives("10\n9\n", "--map cat --reduce sort --sort-key 1 --type 1=number", "9|10")
+        table, job = 'v\n10\n"9,5"\n', CSV + "--map identity --reduce sort --sort-key 1,1 --type v=number"
+        self.gives(table, job, '"9,5"|10')
+        self.fails(table + "1.234\n", job, "'1.234' is ambiguous")
+        self.gives("v\n9\n10\n", CSV + "--type v=text --where v!= --then --reduce sort --sort-key v", "10|9")
+
     def test_a_format_invents_nothing(self):
         for cell, form in ("1/2/24", "%m/%d/%Y"), ("240531", "%Y%m%d"), ("130", "%H%M"):
             self.fails(f"d\n{cell}\n", CSV + f"--type d=time:{form} --sort-key d", "does not fit")
