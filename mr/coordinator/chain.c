@@ -3,7 +3,6 @@
  *
  *   .OUT.mr-ID/job             what the jobs are (chainfile.h)
  *   .OUT.mr-ID/stage-1 ...     their outputs, each as whole as any output; it goes when the next one is there
- *   .OUT.mr-ID/stage-1.doubt   marks an output in which 1.234 may be a thousand (handoff.h)
  *   .OUT.mr-ID/.stage-1.mr-ID  their directories
  *
  * Happy path: for each job look whether the token is still ours, run the job, remove what it has read; then the last
@@ -85,9 +84,8 @@ static int run_stage(struct chain *c, uint32_t i)
     /* Its own each time: an earlier coordinator may be frozen while it makes one. */
     free(s->job.id);
     s->job.id = mr__job_id();
-    if (in) mr__handoff_numbers(in, &s->job);
     int code = mr__run(&o, c->settings, &chain);
-    if (code == MR_EXIT_OK && in) mr__handoff_remove(in);
+    if (code == MR_EXIT_OK && in) mr__rmtree(in);
     buf_free(&rerun);
     free(begun);
     free(in);

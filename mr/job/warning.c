@@ -70,16 +70,6 @@ static void put_kind(struct buf *b, struct slice kind)
     buf_printf(b, "%c%08x", KIND_MARK, crc32c(0, kind.p, kind.n));
 }
 
-bool mr__warnings_have(struct slice list, struct slice kind)
-{
-    struct buf wanted = {0};
-    bool unused;
-    put_kind(&wanted, kind);
-    unsigned count = count_kind(list, &(struct entry){.kind = buf_slice(&wanted)}, &unused);
-    buf_free(&wanted);
-    return count > 0;
-}
-
 void mr__warnings_extract(struct buf *list, struct slice kind, struct buf *lines)
 {
     struct buf wanted = {0}, others = {0};

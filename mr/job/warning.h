@@ -13,8 +13,6 @@ void mr__warn_as(struct buf *list, struct slice kind, struct slice text);
 
 void mr__warnings_merge(struct buf *list, struct slice other);
 
-bool mr__warnings_have(struct slice list, struct slice kind);
-
 /* Removes the warnings of one kind from the list, and appends their texts to `lines`. */
 void mr__warnings_extract(struct buf *list, struct slice kind, struct buf *lines);
 

@@ -75,9 +75,6 @@ static void end_with_row(const struct mr_audit *audit, const struct mr_row_tally
 
 /* ---- numbers ---- */
 
-#define DOUBT_COUNTER      "\"table_numbers_in_doubt\""
-#define COUNTERS_BYTES_MAX (1U << 20)
-
 struct cursor {
     size_t task, at;
 };
@@ -102,42 +99,20 @@ static uint64_t gather(const struct mr_audit *audit, struct omap *columns, const
     return shows | e->shows;
 }
 
-void mr__audit_mark_doubt(struct counters *all) { buf_printf(&all->earlier_accounts, ",\n  " DOUBT_COUNTER ": 1"); }
-
-/* The parts of one result follow each other, so its counters are read once. */
-static bool reads_saved_doubt(const struct mr_audit *audit)
-{
-    struct slice seen = {0};
-    bool found = false;
-    for (size_t i = 0; i < audit->plan->files_n && mr__reads_table(&audit->job->format) && !found; i++) {
-        const char *part = audit->plan->files[i].path;
-        struct slice parent = mr__parent(part);
-        if (!mr__starts_with(slice_str(part + parent.n), slice_str("part-")) || (seen.p && slice_eq(parent, seen)))
-            continue;
-        char *path = str_printf("%.*s_counters", (int)parent.n, part);
-        struct buf text = {0};
-        found = file_read(path, COUNTERS_BYTES_MAX, &text) == 0 && text.n &&
-                memmem(text.p, text.n, DOUBT_COUNTER, strlen(DOUBT_COUNTER));
-        seen = parent;
-        buf_free(&text);
-        free(path);
-    }
-    return found;
-}
-
 /* 1.234 is ambiguous beside a decimal comma. Unless its column has a decimal point, semicolons or a decimal comma in
- * any other column or file make it so too, and so does a result that was copied from such a table. */
+ * any other column or file make it so too. */
 static bool explain_ambiguity(const struct mr_audit *audit, struct buf *why)
 {
     struct omap *columns = omap_new();
     const struct mr_evidence *e;
     uint64_t all = 0;
     for (struct cursor c = {0}; (e = next_evidence(audit, &c));) all |= gather(audit, columns, e);
-    bool has_comma = all & MR_SHOWS_COMMA || (all & MR_SHOWS_BOTH && reads_saved_doubt(audit));
     for (struct cursor c = {0}; (e = next_evidence(audit, &c));) {
         if (!(e->shows & MR_SHOWS_BOTH)) continue;
         uint64_t shows = gather(audit, columns, e);
-        if (shows & MR_SHOWS_COMMA || ((has_comma || shows & MR_SHOWS_SEMICOLONS) && !(shows & MR_SHOWS_POINT))) break;
+        if (shows & MR_SHOWS_COMMA ||
+            ((all & MR_SHOWS_COMMA || shows & MR_SHOWS_SEMICOLONS) && !(shows & MR_SHOWS_POINT)))
+            break;
     }
     omap_free(columns);
     if (!e) return false;
@@ -157,7 +132,7 @@ bool mr__audit_copies_doubt(const struct mr_audit *audit)
     for (struct cursor c = {0}; (e = next_evidence(audit, &c));)
         if ((gather(audit, columns, e) & doubt) == doubt) break;
     omap_free(columns);
-    return e || reads_saved_doubt(audit);
+    return e != NULL;
 }
 
 /* ---- JSON Lines ---- */

@@ -26,10 +26,8 @@ int mr__audit_check(const struct mr_audit *audit, struct buf *why);
 void mr__audit_report(const struct mr_audit *audit, bool json, struct buf *warnings, struct buf *summary,
                       struct buf *lines);
 
-/* Returns true if a job that filters rows has seen numbers such as 1.234 and 2,5 in one column of a file, or if it
- * reads a result with the mark below. */
+/* Returns true if the job has read a file with semicolons, or if it filters rows and has seen numbers such as 1.234 and
+ * 2,5 in one column of a file. */
 bool mr__audit_copies_doubt(const struct mr_audit *audit);
-/* Marks a result whose numbers may have lost the sign that their points separate thousands. */
-void mr__audit_mark_doubt(struct counters *all);
 
 #endif

@@ -75,7 +75,8 @@ int mr__grouping_resolve(struct format *f, struct slice header, struct buf *why)
 /* A header that is read as a row explains more than its cell does. */
 void mr__grouping_advise(struct mr_rows *rows, uint32_t column, struct slice cell)
 {
-    if (!mr__has_names(rows->task->format) && rows->place.offset <= strlen("\ufeff") && !(cell.n && cell.p[0] == '"'))
+    bool is_first = !mr__has_names(rows->task->format) && rows->place.offset <= strlen("\ufeff");
+    if (is_first && !rows->is_ambiguous && !(cell.n && cell.p[0] == '"'))
         buf_printf(&rows->problem, "; add --header if this line names the columns");
     else
         mr__rows_advise(rows, column, cell, &rows->problem);

@@ -334,33 +334,14 @@ int mr__layout_check_rows(const struct format *f, const char *path, struct slice
 
 /* ---- warnings ---- */
 
-static void put_separator_kind(struct buf *kind, uint8_t separator)
-{
-    buf_printf(kind, "is assumed to have the separator '%s'", text_show(slice_of(&separator, 1)).text);
-}
-
-bool mr__layout_reported(struct slice warnings, uint8_t separator)
-{
-    struct buf kind = {0};
-    put_separator_kind(&kind, separator);
-    bool found = mr__warnings_have(warnings, buf_slice(&kind));
-    buf_free(&kind);
-    return found;
-}
-
 void mr__layout_report(const struct layout *layout, const char *path, struct buf *warnings)
 {
-    struct buf text = {0}, kind = {0};
-    if (layout->other_separator) {
-        put_separator_kind(&kind, layout->separator);
-        buf_printf(&text, "%s %s", path, (const char *)kind.p);
-        mr__warn_as(warnings, buf_slice(&kind), buf_slice(&text));
-    }
+    if (layout->other_separator)
+        mr__warn(warnings, "%s is assumed to have the separator '%s'", path,
+                 text_show(slice_of(&layout->separator, 1)).text);
     if (layout->line > 1)
         mr__warn(warnings, "%s is assumed to have its header on line %u; the text above it is skipped", path,
                  layout->line);
     if (layout->other_case)
         mr__warn(warnings, "%s is assumed to have the named columns, although their letter case differs", path);
-    buf_free(&text);
-    buf_free(&kind);
 }

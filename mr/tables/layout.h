@@ -32,7 +32,5 @@ int mr__layout_check_rows(const struct format *f, const char *path, struct slice
 
 /* Adds a warning for each assumption. */
 void mr__layout_report(const struct layout *layout, const char *path, struct buf *warnings);
-/* Returns true if the warnings say that some file was found to have this separator. */
-bool mr__layout_reported(struct slice warnings, uint8_t separator);
 
 #endif

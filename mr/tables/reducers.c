@@ -68,22 +68,14 @@ static int find_extreme(struct mr_ctx *c, enum mr_summary summary, struct mr_byt
     return 0;
 }
 
-static int combine_extreme(struct mr_ctx *c, enum mr_summary summary, struct mr_bytes key, struct mr_values *values)
-{
-    struct buf text = {0};
-    int result = find_extreme(c, summary, key, values, &text);
-    if (result == 0) emit_result(c, key, buf_slice(&text));
-    buf_free(&text);
-    return result;
-}
-
-/* The result is written as sum would write it: without a plus, leading zeros or an exponent. */
-static int reduce_extreme(struct mr_ctx *c, enum mr_summary summary, struct mr_bytes key, struct mr_values *values)
+/* A reducer writes the result as sum would write it: without a plus, leading zeros or an exponent. */
+static int emit_extreme(struct mr_ctx *c, enum mr_summary summary, bool is_final, struct mr_bytes key,
+                        struct mr_values *values)
 {
     struct buf text = {0};
     struct decimal best;
     int result = find_extreme(c, summary, key, values, &text);
-    if (result == 0 && mr__decimal_parse(buf_slice(&text), &best)) {
+    if (result == 0 && is_final && mr__decimal_parse(buf_slice(&text), &best)) {
         struct decimal_sum sum;
         mr__sum_init(&sum);
         mr__sum_add(&sum, &best);
@@ -92,29 +84,29 @@ static int reduce_extreme(struct mr_ctx *c, enum mr_summary summary, struct mr_b
         mr__sum_free(&sum);
     }
     struct slice printed = buf_slice(&text);
-    if (result == 0) emit_result(c, key, mr__is_ranked(printed) ? mr__ranked_text(printed) : printed);
+    if (result == 0) emit_result(c, key, is_final && mr__is_ranked(printed) ? mr__ranked_text(printed) : printed);
     buf_free(&text);
     return result;
 }
 
 static int min_combine(struct mr_ctx *c, struct mr_bytes key, struct mr_values *values)
 {
-    return combine_extreme(c, MR_SUMMARY_MIN, key, values);
+    return emit_extreme(c, MR_SUMMARY_MIN, false, key, values);
 }
 
 static int max_combine(struct mr_ctx *c, struct mr_bytes key, struct mr_values *values)
 {
-    return combine_extreme(c, MR_SUMMARY_MAX, key, values);
+    return emit_extreme(c, MR_SUMMARY_MAX, false, key, values);
 }
 
 static int min_reduce(struct mr_ctx *c, struct mr_bytes key, struct mr_values *values)
 {
-    return reduce_extreme(c, MR_SUMMARY_MIN, key, values);
+    return emit_extreme(c, MR_SUMMARY_MIN, true, key, values);
 }
 
 static int max_reduce(struct mr_ctx *c, struct mr_bytes key, struct mr_values *values)
 {
-    return reduce_extreme(c, MR_SUMMARY_MAX, key, values);
+    return emit_extreme(c, MR_SUMMARY_MAX, true, key, values);
 }
 
 /* ---- mean ---- */

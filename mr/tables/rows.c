@@ -122,6 +122,7 @@ int mr__rows_open(struct mr_rows *r, enum mr_join_side side, struct buf *why)
     r->space = xcalloc(1, sizeof *r->space);
     r->forms = xmalloc(sizeof *r->forms);
     *r->forms = (struct mr_forms){.account = mr__reads_table(r->task->format) ? r->account : NULL, .place = &r->place};
+    if (r->dialect.separator == ';' && r->forms->account) put_u8(&r->space->copied, MR_COPIES_COMMA | MR_COPIES_BOTH);
     r->style = f->table.layout.numbers || !mr__reads_table(f) ? f->table.layout.numbers : NUMBERS_FOUND;
     if (mr__split_header_text(r->in, &header)) r->width = mr__fields_count(r->dialect, header);
     r->records = xmalloc(sizeof *r->records);
@@ -818,26 +819,20 @@ static bool differs_only_in_zeros(struct slice a, struct slice b)
     return mark < end && (end == shorter.n || (mark == shorter.n && end == mark + 1)) && mr__is_number(longer);
 }
 
-/* R writes 100000 as 1e+05. Without the sign, 1e5 may also be a hexadecimal code. */
-static bool has_exponent(struct slice number, bool is_signed)
+/* R writes 100000 as 1e+05, with one digit before any point. Without the sign, 1e5 may also be a hexadecimal code. */
+static inline bool has_exponent(struct slice number, bool is_signed)
 {
     size_t at = 0;
+    if (number.n <= 2 || (number.p[0] != '-' && (uint8_t)(number.p[1] - '0') <= 9)) return false;
     while (at < number.n && (number.p[at] | ' ') != 'e') at++;
     return at + 1 < number.n && (!is_signed || !isdigit(number.p[at + 1]));
-}
-
-/* Such a number has one digit before its point. */
-static inline bool may_have_exponent(struct slice text)
-{
-    return text.n > 2 && (text.p[0] == '-' || (uint8_t)(text.p[1] - '0') > 9);
 }
 
 static enum mr_verdict test_text(struct mr_rows *r, const struct mr_condition *c, size_t index, struct slice key)
 {
     bool is_equal = equals_operand(r, index, key);
     struct decimal number;
-    bool has_its_value = !is_equal && c->is_number && (may_have_exponent(key) || may_have_exponent(c->value)) &&
-                         (has_exponent(key, false) || has_exponent(c->value, false)) &&
+    bool has_its_value = !is_equal && c->is_number && (has_exponent(key, false) || has_exponent(c->value, false)) &&
                          mr__decimal_parse(key, &number) && mr__decimal_compare(&number, &c->number) == 0;
     if (has_its_value && (has_exponent(key, true) || has_exponent(c->value, true))) {
         mr__tally_note(mr__tally(r->account, MR_TALLY_EQUAL, index), &r->place, key);

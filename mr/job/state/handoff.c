@@ -1,13 +1,10 @@
 /* handoff.c - see handoff.h. */
 #include "mr/job/state/handoff.h"
 
-#include <fcntl.h>
 #include <jansson.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
-#include "mr/tables/layout.h"
 #include "mr/job/state/chain.h"
 #include "mr/tables/join.h"
 #include "mr/tables/account.h"
@@ -312,54 +309,54 @@ bool mr__handoff_may_pass_csv(const struct job *j)
 
 /* ---- numbers in doubt ---- */
 
-static char *doubt_path(const char *output) { return str_printf("%s.doubt", output); }
+#define DOUBT_COUNTER      "table_numbers_in_doubt"
+#define COUNTERS_BYTES_MAX MIB
 
-static bool is_in_doubt(const char *output)
+/* A chain of 0.13.0 has a file beside the output instead of the counter. */
+static bool is_in_doubt(struct slice output)
 {
-    char *path = doubt_path(output);
-    bool absent = access(path, F_OK) < 0 && errno == ENOENT;
+    char *path = str_printf("%.*s_counters", (int)output.n, output.p);
+    char *old = str_printf("%.*s.doubt", (int)output.n - (output.n > 0), output.p);
+    struct buf text = {0};
+    bool found = access(old, F_OK) == 0 || (file_read(path, COUNTERS_BYTES_MAX, &text) == 0 && text.n &&
+                                            memmem(text.p, text.n, DOUBT_COUNTER, strlen(DOUBT_COUNTER)));
+    buf_free(&text);
     free(path);
-    return !absent;
+    free(old);
+    return found;
 }
 
-static bool reads_doubtful_table(const struct format *f, struct slice warnings)
+/* The parts of one result follow each other, so its counters are read once. */
+static bool reads_doubt(const struct plan *plan)
 {
-    return f->separator == ';' || mr__layout_reported(warnings, ';') || f->table.layout.numbers == NUMBERS_COMMA ||
-           (f->table.join.kind && f->table.join.other.dialect.separator == ';');
+    struct slice seen = {0};
+    for (const struct input_file *file = plan->files; file < plan->files + plan->files_n; file++) {
+        struct slice parent = mr__parent(file->path);
+        if (!mr__starts_with(slice_str(file->path + parent.n), slice_str("part-")) ||
+            (seen.p && slice_eq(parent, seen)))
+            continue;
+        if (is_in_doubt(parent)) return true;
+        seen = parent;
+    }
+    return false;
 }
 
-bool mr__handoff_copies_doubt(const struct job *j, struct slice warnings, bool saw_doubt, const char *input)
+void mr__handoff_mark_doubt(const struct job *j, const struct plan *plan, bool saw_doubt, struct counters *all)
 {
     const struct format *f = &j->format;
-    if (f->sums || f->table.summary || mr__summarizes(f)) return false; /* Its results are plain numbers. */
-    return saw_doubt || reads_doubtful_table(f, warnings) || (input && is_in_doubt(input));
+    if (f->sums || f->table.summary || mr__summarizes(f)) return; /* Its results are plain numbers. */
+    if (f->each || f->table.layout.numbers == NUMBERS_POINT) return;
+    if (saw_doubt || f->table.layout.numbers == NUMBERS_COMMA || f->separator == ';' ||
+        (f->table.join.kind && f->table.join.other.dialect.separator == ';') || reads_doubt(plan))
+        buf_printf(&all->earlier_accounts, ",\n  \"" DOUBT_COUNTER "\": 1");
 }
 
-int mr__handoff_note_numbers(const char *output, struct buf *why)
-{
-    char *path = doubt_path(output);
-    int fd = open(path, O_RDONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, DEFFILEMODE);
-    int rc = fd < 0 ? -errno : file_sync_parent(path);
-    if (fd >= 0) close(fd);
-    if (rc < 0) buf_printf(why, "cannot create %s: %s", path, err_text(rc));
-    free(path);
-    return rc;
-}
-
-void mr__handoff_numbers(const char *output, struct job *later)
+void mr__handoff_numbers(struct job *later, const struct plan *plan)
 {
     struct format *to = &later->format;
-    bool reads_numbers = to->order.by_mapper || mr__query_reads_numbers(to->table.query) ||
+    bool reads_numbers = to->order.by_mapper || mr__query_reads_numbers(to->table.query) || mr__rules(to)->types.n ||
                          ((to->sums || to->order.keys_n) && strcmp(later->map, "identity") == 0);
-    if (reads_numbers && !to->table.layout.numbers && is_in_doubt(output)) to->table.layout.numbers = NUMBERS_EITHER;
-}
-
-void mr__handoff_remove(const char *output)
-{
-    char *path = doubt_path(output);
-    mr__rmtree(output);
-    unlink(path);
-    free(path);
+    if (reads_numbers && !to->table.layout.numbers && reads_doubt(plan)) to->table.layout.numbers = NUMBERS_EITHER;
 }
 
 /* ---- one task alone ---- */
@@ -376,10 +373,8 @@ int mr__handoff_task(const char *input, struct job *j, struct buf *why)
     for (uint32_t i = 0; in_chain && i < chain.n; i++) {
         char *output = mr__chain_output(directory, i);
         if (i) pass_quotes(&chain.v[i - 1].job, &chain.v[i].job);
-        if (strcmp(output, input) == 0) {
-            if (j->format.table.join.kind) rc = mr__handoff_connect(&chain.v[i].job, j, false, why);
-            mr__handoff_numbers(output, j);
-        }
+        if (strcmp(output, input) == 0 && j->format.table.join.kind)
+            rc = mr__handoff_connect(&chain.v[i].job, j, false, why);
         free(output);
     }
     mr__chainfile_free(&chain);
@@ -411,6 +406,7 @@ static int parse_counters(struct slice text, uint32_t job, struct counters *out)
     int rc = json_is_object(counters) ? 0 : QE_CORRUPT;
     out->built_in[MR_SKIPPED] = (uint64_t)json_integer_value(json_object_get(counters, built_in[MR_SKIPPED]));
     for (size_t i = 0; rc == 0 && i < MR_COUNTERS_BUILT_IN; i++) json_object_del(counters, built_in[i]);
+    json_object_del(counters, DOUBT_COUNTER);
     for (void *at = json_object_iter(counters); at; at = json_object_iter_next(counters, at)) {
         const char *name = json_object_iter_key(at);
         json_int_t value = json_integer_value(json_object_iter_value(at));

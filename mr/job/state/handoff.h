@@ -3,6 +3,7 @@
 #define QFS_MR_JOB_HANDOFF_H
 
 #include "mr/job/job.h"
+#include "mr/job/plan/split.h"
 
 /* Adjusts the options of a job so that it reads the records of `earlier` as they were written. Appends the options that
  * it has added to `words`, for the command that reruns a task. */
@@ -16,17 +17,13 @@ void mr__handoff_types(const struct job *earlier, const struct mr_options *o, co
  * --raw-input. Returns 0, or -EINVAL and `why`. */
 int mr__handoff_connect(struct job *earlier, struct job *later, bool asked_for_raw, struct buf *why);
 
-/* In a table with semicolons, 1.234 may be a thousand. A job copies such a number but not always the separator, so an
- * empty file beside its output keeps the number in doubt for the next job. */
+/* In a table with semicolons, 1.234 may be a thousand. A job copies such a number but not always the separator, so a
+ * counter of its output keeps the number in doubt for any job that reads it, in a chain or later. */
 
-/* Returns true if `j` may have copied such numbers. `input` is the previous job's output, or NULL. */
-bool mr__handoff_copies_doubt(const struct job *j, struct slice warnings, bool saw_doubt, const char *input);
-/* Writes that file. Call it before `output` is published. Returns 0, or a negative error and `why`. */
-int mr__handoff_note_numbers(const char *output, struct buf *why);
-/* Makes `later` refuse numbers with two meanings if those of `output` are in doubt. */
-void mr__handoff_numbers(const char *output, struct job *later);
-/* Removes an output that the next job has read, together with that file. */
-void mr__handoff_remove(const char *output);
+/* Adds that counter if `j` may have copied such numbers. */
+void mr__handoff_mark_doubt(const struct job *j, const struct plan *plan, bool saw_doubt, struct counters *all);
+/* Makes `later` refuse numbers with two meanings if one of its files is a part of such an output. */
+void mr__handoff_numbers(struct job *later, const struct plan *plan);
 
 /* Completes the job of `mr task` as its chain would, if `input` is the output of a job inside a chain. Returns 0, or
  * -EINVAL and `why`. */

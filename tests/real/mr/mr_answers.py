@@ -181,19 +181,21 @@ class Tables(JobCase):
     def test_a_saved_result_keeps_its_numbers_in_doubt(self):
         write("towns", "town;land\nBonn;NRW\n")
         join = *CSV, "--app=join", "--with=towns", "--on=town", "--output-format=csv"
-        for other, total in ("950", None), ("2.5", b"Bonn\t3.700\n"):
+        for other, mark, total in ("950", ",", b"Bonn\t2150\n"), ("2.5", ".", b"Bonn\t3.700\n"):
             write("in", f"town;units\nBonn;1.200\nBonn;{other}\n")
             for job in join, (*CSV, "--where=town=Bonn", "--output-header"):
                 self.job(*job, warning="';'" if job is join else None)
                 tool("rm", "-r", "in")
                 os.rename("out", "in")
                 self.assertEqual(self.job(*CSV, "--by=town"), b"Bonn\t2\n")
-                if total:
-                    self.assertEqual(self.job(*TOTAL), total)
-                else:
-                    self.refused("'1.200' is ambiguous", *TOTAL)
-                    self.assertEqual(self.job(*TOTAL, "--decimal-mark=,"), b"Bonn\t2150\n")
+                self.refused("'1.200' is ambiguous", *TOTAL)
+                self.assertEqual(self.job(*TOTAL, f"--decimal-mark={mark}"), total)
             tool("rm", "-r", "in")
+
+    def test_the_mark_of_an_older_chain_keeps_numbers_in_doubt(self):
+        write("in/part-00000", "town,units\nBonn,1.200\n")
+        write("in.doubt", "")
+        self.refused("'1.200' is ambiguous", *TOTAL)
 
     def test_the_end_of_a_chain_guards_against_formulas(self):
         write("in", "town,units\n=1+1,5\n")

@@ -365,7 +365,6 @@ class Chains(JoinCase):
                               (copy + by_price, b"Ann\t5\nAnn\t900\nAnn\t1.234\n")):
             self.refused("'1.234' is ambiguous", "--input=late", *join, *later)
             self.assertEqual(self.job("--input=late", *join, *later, "--decimal-mark=,", warning="';'"), result)
-        self.assertEqual(list(Path().glob(".out.mr-*/*.doubt")), [])
         write("in", Path("late").read_text())
         write("other", "id;name\n1;Ann\n")
         self.refused("'1.234' is ambiguous", *join, "--field-separator=;", *total)
