@@ -95,7 +95,9 @@ town, count and sum\_units. The result begins with these names if you give *--ou
 ## A summary of joined rows
 
 With *--with* and *--on*, a summary groups the rows that a join would write; see *JOINS*. *--by* and *--compute* name the
-columns of those rows, while *--where* applies to the input.
+columns of those rows, while *--where* applies to the input. For example, this sums the orders of each shop's town:
+
+	\--input orders.csv --with shops.csv --on shop --by town --compute sum:amount
 
 The other table must fit into three quarters of *--memory*, and each of its rows must have the right number of fields.
 Otherwise the job is refused; use *--app join*, and summarize after *--then*. If a cell of the other table is
@@ -235,8 +237,13 @@ After a mapper of your own, a type applies only to *--sort-key*, and _COLUMN_ is
 
 ## Chains
 
-A built-in job after *--then* that selects columns inherits the header, the format of copied rows, and the types of
-copied columns and keys. Its own *--input-format* or *--field-separator* prevents that.
+If a job after *--then* is built in and selects columns, it takes these from the job before it:
+
+- the format of the rows, if that job has copied them;
+- the header, if the later job names a column;
+- the type of each column that was copied or is a key.
+
+It takes none of them if it has its own *--input-format* or *--field-separator*.
 
 ## JSON Lines
 
