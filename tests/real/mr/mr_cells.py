@@ -116,9 +116,9 @@ class Agreement(JobCase):
     def test_cells_without_a_certain_place(self):
         for cell in ("12/31/2023", "31.12.23", "1/5/24 9:55", "12/2023", "2023-5-1", "2023-02-30", "Apr 1 2000",
                      "01-APR-00", "Mon, 1 Apr 2000", "1st April", "2024-05-31 08:15 ET", "9:55 CET", "9 p.m."):
-            write("in", f'k,v\n1,"{cell}"\n')
+            write("in", f'k,v\n1,"{cell}"\n2,1/1/2020\n')
             for job in SORT, (*CSV, "--by=v"), (*CSV, "--columns=v", "--map=identity", "--reduce=count"):
-                self.refused(f"'{cell}'(, which looks like| is not a time)", *job, "--sort-key=v")
+                self.refused(f"'{cell}'(.* looks like| is not a time)", *job, "--sort-key=v")
                 self.job(*job, "--sort-key=v:b")
         for first, second in ("$5", "€4"), ("5%", "0.07"), ("9:55", "10"), ("9:55", "2024-05-31"):
             write("in", f"k,v\n1,{first}\n2,{second}\n")
