@@ -295,6 +295,8 @@ Conditions, periods, *min*, *max* and the sort option t read these times without
 :[ *Result*
 |  2024-05-31, 2024/05/31, 20240531, 31/May/2024
 :  It is a date. Brackets may enclose a time.
+|  20240531081500
+:  It is a date with its time of day.
 |  8:15 pm or 08:15:00.25 after a date
 :  It is the time of day.
 |  Z, -03, +02:00 or CEST after that
@@ -324,17 +326,18 @@ of a field of JSON Lines decide the order:
 
 [[ *Cells*
 :[ *Result*
-|  Only numbers, only dates, or only times of one width such as 09:55
+|  Only numbers, only dates, or only times written like 9:55, like 9:55:30 or like 9:55 pm
 :  They sort by value.
 |  Only text
 :  It sorts in byte order.
-|  Several of these kinds or currency signs, or a cell such as 9 kg, (500) or 12/31/2023
+|  Several of these kinds or currency signs, or two different cells such as 9 kg, (500) or 12/31/2023
 :  The job fails, and names a *--type*.
 |  Empty cells
 :  They come last, also with r.
 
-The options n and g read only numbers, and t only times. A cell without any digit, such as n/a, sorts after those
-values. An unreadable cell that has a digit makes its row bad. The option b compares text.
+The options n and g read only numbers, and t only times, by the column's _FORMAT_ if it has one. A cell without any
+digit, such as n/a, sorts after those values. An unreadable cell that has a digit makes its row bad. The option b
+compares text.
 
 ## Named columns
 

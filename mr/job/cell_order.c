@@ -130,9 +130,14 @@ static uint32_t put_written_time(struct collator *c, uint32_t use, uint32_t flag
         put_time(&c->out, &time, flags & SORT_REVERSE);
         return HEAD_DATE;
     }
+    uint32_t shape = fault == MR_TIME_UNKNOWN ? mr__clock_read(cell, c->rest, &time) : 0;
+    if (shape) {
+        put_time(&c->out, &time, flags & SORT_REVERSE);
+        return FORM_TEXT + shape;
+    }
     if (flags & SORT_TIME ? !has_digit(cell) : fault != MR_TIME_BAD_CLOCK && fault != MR_TIME_BAD_ZONE) return 0;
     mr__collator_refuse(c, cell, mr__time_fault_text(fault),
-                        fault == MR_TIME_UNKNOWN ? "; give its format, as in --type NAME=time:%H:%M" : "");
+                        fault == MR_TIME_UNKNOWN ? "; give its format, as in --type NAME=time:%m/%d/%Y" : "");
     c->is_ambiguous = mr__time_needs_format(fault);
     return 0;
 }
@@ -150,20 +155,12 @@ static bool looks_like_amount(struct collator *c, struct slice cell)
     return mr__is_number(number);
 }
 
-/* Times of day and durations have the order of their texts if their marks have the same places. Returns a form for
- * those places, or 0 if the time has other characters, as 9:55 pm does. */
-static uint32_t form_of_clock(struct slice time)
-{
-    size_t hours = mr__find(time, ':');
-    for (size_t i = 0; i < time.n; i++)
-        if (hours == time.n || !(isdigit(time.p[i]) || (time.p[i] && strchr(":.,", time.p[i])))) return 0;
-    return (uint32_t)(FORM_TEXT + 4 * hours + 2 * mr__count(time, ':') + mr__count(time, ','));
-}
-
+/* One such cell among other text, like the name 3M, has no second one with which it could be out of order. */
 static void note_text(struct collator *c, uint32_t use, struct slice cell)
 {
-    uint32_t form = mr__looks_like_time(cell) ? form_of_clock(cell) : looks_like_amount(c, cell) ? 0 : FORM_TEXT;
-    mr__forms_note(&c->forms, use, form ? MR_TRAIT_KIND : MR_TRAIT_UNREAD, form ? form : FORM_TEXT, cell);
+    if (mr__looks_like_time(cell) || looks_like_amount(c, cell))
+        mr__forms_note(&c->forms, use, MR_TRAIT_UNREAD, 1 + crc32c(0, cell.p, cell.n) / 2, cell);
+    mr__forms_note(&c->forms, use, MR_TRAIT_KIND, FORM_TEXT, cell);
 }
 
 static uint32_t put_other(struct collator *c, uint32_t use, uint32_t flags, struct slice cell)

@@ -278,6 +278,16 @@ INLINE bool may_be_date(struct slice digits)
     return is_done(&s);
 }
 
+/* No count since 1970 has the 14 digits of 20240531081500. */
+static enum mr_time_fault read_date_digits(struct scan s, struct mr_time *out)
+{
+    if (left_in(&s) != strlen("20240531081500")) return MR_TIME_DATE_OR_COUNT;
+    out->minutes = get_day(&s);
+    out->minutes += get_clock(&s, &out->ns);
+    out->unit = 5;
+    return MR_TIME_VALID;
+}
+
 /* A number without its sign. */
 struct count {
     uint64_t whole, billionths;
@@ -319,7 +329,7 @@ INLINE void set_instant(struct count seconds, struct mr_time *out)
 INLINE enum mr_time_fault read_count(struct slice text, struct count n, struct mr_time *out)
 {
     const uint64_t last_day = 253402214400; /* 9999-12-31 stands for "never". */
-    if (n.digits > 9 && may_be_date(text)) return MR_TIME_DATE_OR_COUNT;
+    if (n.digits > 9 && may_be_date(text)) return read_date_digits(scan_of(text), out);
     if (n.digits < 9 || n.digits > 19 || n.digits % 3 == 2) return MR_TIME_AMBIGUOUS;
     out->unit = !n.is_negative && n.whole - last_day < 60 * DAY_MINUTES ? 1 : (uint8_t)(n.digits / 3 - 2);
     for (unsigned i = 1; i < out->unit; i++, n.whole /= 1000)
@@ -372,6 +382,25 @@ enum mr_time_fault mr__time_read(struct slice cell, const struct slice *rest, st
     enum mr_time_fault fault = read_any(&w, is_balanced, out);
     out->taken = (size_t)(w.rest.p - start);
     return fault || has_four_digit_year(out) ? fault : MR_TIME_UNKNOWN;
+}
+
+uint32_t mr__clock_read(struct slice cell, struct slice rest, struct mr_time *out)
+{
+    const int64_t noon = 12;
+    struct words w = {.cell = scan_of(cell), .rest = scan_of(rest)};
+    int64_t hours = 0, unit = NS_PER_S;
+    if (!at_digit(&w.cell)) return 0;
+    while (at_digit(&w.cell) && hours < 1000) hours = 10 * hours + (*w.cell.p++ - '0');
+    *out = (struct mr_time){.minutes = get_pair(&w.cell, ':', 59)};
+    bool has_seconds = skip(&w.cell, ':');
+    if (has_seconds) out->ns = unit * get_pair(&w.cell, 0, 60);
+    if (skip(&w.cell, '.') || skip(&w.cell, ','))
+        while (at_digit(&w.cell)) out->ns += (*w.cell.p++ - '0') * (unit /= 10);
+    struct words next = w;
+    int half = hours <= noon ? half_of_day(take_suffix(&next)) : 0;
+    out->minutes += 60 * (half ? hours % noon + (half == 'p' ? noon : 0) : hours);
+    if (!is_done(half ? &next.cell : &w.cell)) return 0;
+    return half ? 3 : 1U + has_seconds;
 }
 
 /* ---- text that needs a format ---- */

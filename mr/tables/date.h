@@ -16,7 +16,7 @@ struct mr_time {
     int64_t ns;        /* after that minute */
     size_t taken;      /* the bytes of `rest` that belong to the time */
     struct slice next; /* the field after its time of day, if that is a number */
-    uint8_t unit;      /* of a count since 1970, from 1 for seconds to 4 for nanoseconds; otherwise 0 */
+    uint8_t unit;      /* 1 to 4 for seconds to nanoseconds since 1970, 5 for 20240531081500, and otherwise 0 */
     bool is_shifted;   /* It was written in another zone. */
     bool is_date;      /* It has no time of day. */
     bool next_is_zone;
@@ -55,10 +55,14 @@ static inline __int128 mr__time_instant(const struct mr_time *t)
     return (__int128)t->minutes * 60 * NS_PER_S + t->ns;
 }
 
+/* Reads a time of day or a duration for sorting, such as 9:55, 1:05 pm or 25:10:00.5. Returns 0 for other text, and
+ * otherwise its shape. Only times of one shape have an order, because 59:30 may count minutes, and 1:05 may mean pm. */
+uint32_t mr__clock_read(struct slice cell, struct slice rest, struct mr_time *out);
+
 /* Reads any number as seconds since 1970. Other text is MR_TIME_UNKNOWN. */
 enum mr_time_fault mr__seconds_read(struct slice cell, struct mr_time *out);
 
-/* Returns true for text such as 12/31/2023, Apr 1 2000 or 9:55, which may not have the order of its value. */
+/* Returns true for text such as 12/31/2023, Apr 1 2000 or 9:55 CET, which may not have the order of its value. */
 bool mr__looks_like_time(struct slice cell);
 
 /* Returns the cause of a fault, as a predicate for the cell, and its remedy. */

@@ -60,7 +60,7 @@ static void explain(const struct format *f, const struct mr_evidence *first, con
                     struct buf *why)
 {
     static const char *const problems[MR_TRAITS] = {
-        [MR_TRAIT_KIND] = "which differ in their kind, width or sign and have no common order",
+        [MR_TRAIT_KIND] = "which differ in their kind or sign and have no common order",
         [MR_TRAIT_WIDTH] = "which a position compares as text, so --limit would keep the wrong rows; add the option n "
                            "for the order of numbers or b for that of text, as in 2,2nr",
         [MR_TRAIT_UNIT] = "which count different units of time since 1970, or one of them is no time; write them as "
@@ -69,10 +69,9 @@ static void explain(const struct format *f, const struct mr_evidence *first, con
                           "that field, as in --type 'NAME=time:%F %T'",
         [MR_TRAIT_SIGN] = "which differ in a currency or percent sign and have no common order or sum; a sign is read "
                           "only if every number has it, so give all of them the same sign",
-        [MR_TRAIT_UNREAD] = "which looks like an amount or a time, but has no certain value"};
+        [MR_TRAIT_UNREAD] = "each of which looks like an amount or a time, but has no certain value"};
     uint32_t slot = first->role - FIRST_ROLE, trait = slot % MR_TRAITS;
-    buf_printf(why, "a column has ");
-    if (first != other) buf_printf(why, "both '%s' and ", text_show(slice_str(first->example.cell)).text);
+    buf_printf(why, "a column has both '%s' and ", text_show(slice_str(first->example.cell)).text);
     buf_printf(why, "'%s', %s", text_show(slice_str(other->example.cell)).text, problems[trait]);
     if (trait == MR_TRAIT_KIND || trait == MR_TRAIT_UNREAD) put_type_advice(f, slot / MR_TRAITS / MR_USES, why);
 }
@@ -85,7 +84,7 @@ bool mr__forms_explain(const struct format *f, const struct mr_evidence *all, si
         uint32_t slot = e->role - FIRST_ROLE;
         if (slot >= SLOTS) continue;
         if (!first[slot]) first[slot] = e;
-        if (first[slot]->form != e->form || slot % MR_TRAITS == MR_TRAIT_UNREAD) found = e;
+        if (first[slot]->form != e->form) found = e;
     }
     if (found) explain(f, first[found->role - FIRST_ROLE], found, why);
     *place = found && found->column == HAS_PLACE ? &found->example.place : NULL;

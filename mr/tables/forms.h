@@ -16,12 +16,12 @@ struct mr_place;
 enum mr_use { MR_USE_SORT_KEY, MR_USE_PERIOD, MR_USE_TYPE, MR_USE_FIGURE, MR_USES };
 
 enum mr_trait {
-    MR_TRAIT_KIND,   /* text, a date, a time of day of a certain width, a number, or a number with a certain sign */
+    MR_TRAIT_KIND,   /* text, a date, a time of day of a certain shape, a number, or a number with a certain sign */
     MR_TRAIT_WIDTH,  /* of a number that is compared as text */
     MR_TRAIT_UNIT,   /* of a count since 1970 */
     MR_TRAIT_ZONE,   /* whether the number after a time is read as its zone */
     MR_TRAIT_SIGN,   /* the currency or percent sign of a number, or its absence */
-    MR_TRAIT_UNREAD, /* A cell that would sort as text looks like 9 kg or 12/31/2023. One such cell fails the job. */
+    MR_TRAIT_UNREAD, /* the checksum of a cell that would sort as text, but looks like 9 kg or 12/31/2023 */
     MR_TRAITS
 };
 

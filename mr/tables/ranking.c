@@ -42,8 +42,8 @@ static void append_rank(struct mr_ranking *r, struct sort_key key, struct slice 
     for (; key.from.field <= last; key.from.field++) {
         if (by_value) key.to.field = key.from.field;
         c->numbers = key.from.field > q->keys_n ? NUMBERS_UNCHANGED : mr__cell_numbers(r->format);
-        const struct mr_type *type = by_value ? type_of_field(r, key.from.field) : NULL;
-        if (type)
+        const struct mr_type *type = by_value || key.flags & SORT_TIME ? type_of_field(r, key.from.field) : NULL;
+        if (mr__key_takes_type(&key, key.flags, type))
             mr__collator_append_typed(c, key.from.field, type, &key, row);
         else
             mr__collator_append_key(c, key.from.field, key.flags | (by_value ? SORT_CELL : 0U),

@@ -683,7 +683,7 @@ void mr__rows_blame_time(struct mr_rows *r, uint32_t column, struct slice cell, 
 {
     const struct mr_type *type = mr__type_of(r->types, column);
     buf_clear(&r->problem);
-    if (type && type->format && fault == MR_TIME_UNKNOWN)
+    if (type && (type->format ? fault == MR_TIME_UNKNOWN : type->counts_seconds && fault == MR_TIME_AMBIGUOUS))
         mr__type_complain(type, &(struct mr_typed){.text = cell}, &r->problem);
     else
         buf_printf(&r->problem, "'%s' in column %s %s", text_show(cell).text, mr__rows_column_name(r, column).text,

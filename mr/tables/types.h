@@ -52,13 +52,19 @@ void mr__field_types_free(struct mr_field_types *t);
 static inline bool mr__type_spells(const struct mr_type *type) { return type && type->kind != MR_KIND_TEXT; }
 /* Likewise. Returns true if its cells are no numbers, so that min and max need them ranked. */
 static inline bool mr__type_ranks(const struct mr_type *type) { return type && type->kind != MR_KIND_NUMBER; }
-/* Returns the type by which a sort key with these flags orders its field of a selection, or NULL. Its options override
- * the type. */
+/* The options of a sort key override the type of its field, except that t needs the format of a time. */
+static inline bool mr__key_takes_type(const struct sort_key *key, uint32_t flags, const struct mr_type *type)
+{
+    if (!type || key->from.character > 1 || key->to.character) return false;
+    if (type->kind == MR_KIND_TIME && key->to.field <= key->from.field) flags &= ~(uint32_t)SORT_TIME;
+    return mr__sorts_plainly(flags) || mr__sorts_by_value(flags);
+}
+/* Returns the type by which a sort key with these flags orders its field of a selection, or NULL. */
 static inline const struct mr_type *mr__type_of_key(const struct mr_types *t, const struct selection *s,
                                                     const struct sort_key *key, uint32_t flags)
 {
-    if (!t->n || key->from.character > 1 || key->to.character) return NULL;
-    return mr__sorts_plainly(flags) || mr__sorts_by_value(flags) ? mr__type_of_field(t, s, key->from.field) : NULL;
+    const struct mr_type *type = t->n ? mr__type_of_field(t, s, key->from.field) : NULL;
+    return mr__key_takes_type(key, flags, type) ? type : NULL;
 }
 
 enum mr_spelling {

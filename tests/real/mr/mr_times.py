@@ -39,6 +39,7 @@ TEXTS = {
     "digits and a clock": written("%Y%m%d %T"),
 }
 NUMBERS = {
+    "digits": written("%Y%m%d%H%M%S"),
     "seconds": count_of(1),
     "milliseconds": count_of(10 ** 3),
     "microseconds": count_of(10 ** 6),
@@ -170,9 +171,10 @@ class Dates(JobCase):
                          ["1969-12-31T23:59:58.5Z", "1970-01-01", "1970-01-01T00:16:40Z", "2034-02-20T12:58:28Z"])
         write("in", "1717143300000\n")
         self.refused("does not fit", *job)
+        self.refused("does not fit", "--type=1=time:%s", "--by=day:1")
 
     def test_a_format_says_whether_a_number_is_a_date(self):
-        for cell, form in ("2024053108", "%H"), ("202405310815", "%H%M"), ("20240531081500", "%H%M%S"):
+        for cell, form in ("2024053108", "%H"), ("202405310815", "%H%M"):
             write("in", f"1717143300\n{cell}\n")
             for job in "--by=day:1", "--where=1>2030-01-01", "--sort-key=1,1t":
                 self.refused("line 2: .*may be a date or a count", job, "--skip-bad=1")

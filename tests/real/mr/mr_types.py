@@ -235,6 +235,14 @@ class Types(Case):
         for job in "--sort-key w", "--by w --sort-key w --limit 1":
             self.fails("w\nunknown\n9 kg\n10 kg\n", CSV + job, "looks like an amount")
 
+    def test_one_name_that_looks_like_an_amount_or_time_is_text(self):
+        for name in "3M", "7UP", "3:10 to Yuma":
+            table = f"w\nZoom\n{name}\n1-800-Flowers\n{name}\n"
+            self.gives(table, CSV + "--sort-key w --task-records 1", f"1-800-Flowers|{name}|{name}|Zoom")
+            self.gives(table, CSV + "--by w --sort-key count:r --sort-key w --limit 2", f"{name} 2|1-800-Flowers 1")
+        for cells in "900\n1.5K", "2024-05-31\n12/31/2023", "2K\n1M\nunknown":
+            self.fails(f"w\n{cells}\n", CSV + "--sort-key w --task-records 1", "--type w=text")
+
     def test_a_cell_with_two_readings_is_not_skipped(self):
         for cell in "2024-05-31 08:15 CST", "2024053108":
             self.fails(f"t\n2024-05-31\n{cell}\n", CSV + "--by day:t --skip-bad 1", "line 3: .*--type")
@@ -242,8 +250,11 @@ class Types(Case):
             self.gives(f"t\n2024-05-31\n2024-05-31T08:15{cut}\n", CSV + "--by day:t --skip-bad 1", "2024-05-31 1")
 
     def test_times_of_day(self):
-        self.gives("t\n10:05\n09:55\n", CSV + "--sort-key t", "09:55|10:05")
-        for cells in "59:30\n01:02:03", "10:05\n9:55":
+        for cells in "9:55|09:56|10:05", "9:00:00|9:00:00.5|25:10:00|100:00:00", "12:01 AM|9:55am|12:00 pm|1:05 PM":
+            table = "t\n" + "".join(f"{cell}\n" for cell in reversed(cells.split("|")))
+            for key in "t", "t:t":
+                self.gives(table, CSV + f"--sort-key {key}", cells)
+        for cells in "59:30\n01:02:03", "9:55 am\n1:05":
             self.fails(f"t\n{cells}\n", CSV + "--sort-key t --skip-bad 1", "no common order")
         self.gives("t\n10:05\n9:55\n", CSV + "--sort-key t --type t=time:%H:%M", "9:55|10:05")
 
@@ -263,6 +274,15 @@ class Types(Case):
         self.gives(table, job, '"9,5"|10')
         self.fails(table + "1.234\n", job, "'1.234' is ambiguous")
         self.gives("v\n9\n10\n", CSV + "--type v=text --where v!= --then --reduce sort --sort-key v", "10|9")
+
+    def test_the_option_t_uses_the_format(self):
+        table, typed = "t\n1/2/2024\n12/31/2023\n", " --type t=time:%m/%d/%Y"
+        self.fails(table, CSV + "--sort-key t:t", "give its format")
+        self.gives(table, CSV + "--sort-key t:t" + typed, "12/31/2023|1/2/2024")
+        self.gives(table, CSV + "--by t --sort-key t:t" + typed, "12/31/2023 1|01/02/2024 1")
+        self.gives("t\n1717143300\n0\n", CSV + "--sort-key t:t --type t=time:%s", "0|1717143300")
+        self.gives("d,t\n2024-05-31,10:05\n2024-05-31,9:55\n", CSV + "--sort-key d,t:t --type d=time",
+                   "2024-05-31,9:55|2024-05-31,10:05")
 
     def test_a_format_invents_nothing(self):
         for cell, form in ("1/2/24", "%m/%d/%Y"), ("240531", "%Y%m%d"), ("130", "%H%M"):

@@ -92,9 +92,9 @@ static void a_key_without_a_certain_order_is_refused(void **state)
 {
     assert_int_equal(run("a\t12/31/2023\na\t1/15/2024\n", "cat", "1", "2", 1), MR_EXIT_FAILED);
     assert_int_equal(run("a\t1717143300\na\t1600000000000\n", "cat", "1", "2t", 1), MR_EXIT_FAILED);
-    assert_int_equal(run("a\t10:05\na\t9:55\n", "cut -f2", "1", "2", 1), MR_EXIT_FAILED);
-    assert_int_equal(run("a\t10:05\na\t09:55\n", "cut -f2", "1", "2", 1), MR_EXIT_OK);
-    assert_file_is("out/part-00000", "09:55\n10:05\n");
+    assert_int_equal(run("a\t59:30\na\t1:02:03\n", "cut -f2", "1", "2", 1), MR_EXIT_FAILED);
+    assert_int_equal(run("a\t10:05\na\t9:55\n", "cut -f2", "1", "2", 1), MR_EXIT_OK);
+    assert_file_is("out/part-00000", "9:55\n10:05\n");
 }
 
 static void damaged_files_are_made_again(void **state)
