@@ -37,6 +37,7 @@ interruption, or to correct *--address*, *--data* or *--http*.
 
 *--mount* _DIR_
 	The mount point, which must be empty. The default is /mnt/quorumfs, or _DIR_/mnt with *--dir*.
+	To change it later, repeat the command with *--no-mount*, and then with the new *--mount*.
 
 *--no-mount*
 	Run only the node, which needs no FUSE. On a machine that has a mount, this removes it. The option
@@ -124,6 +125,8 @@ checks only that they hold enough bytes, and warns afterwards if some data is mi
 
 Undoes *init* or *join*: it moves the node's data to the other members, unmounts, removes the node,
 revokes the machine, and deletes its identities and settings. The data directory and the data disks are kept.
+Without *--dir*, the mount point stays immutable, as it does after *--no-mount*. Run *chattr -i* on it before you delete
+it or use it for something else.
 
 It changes nothing if the cluster would lose its majority, or if the data cannot move.
 

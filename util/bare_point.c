@@ -17,6 +17,7 @@
 #include "util/file.h"
 #include "util/listing.h"
 #include "util/mounts.h"
+#include "util/path.h"
 #include "util/syscalls.h"
 
 #define COVER_SOURCE "quorumfs-elsewhere"
@@ -138,6 +139,7 @@ enum bare_point_top bare_point_top(const char *point)
     enum bare_point_top top = TOP_OTHER;
     for (size_t i = 0; i < mounts.n; i++) {
         const struct mounts_row *row = &mounts.v[i];
+        if (top == TOP_COVER && path_is_within(point, row->point)) top = TOP_OTHER; /* A later mount hides it. */
         if (strcmp(row->point, point) != 0) continue;
         top = row->is_quorumfs ? TOP_QUORUMFS : strcmp(row->source, COVER_SOURCE) == 0 ? TOP_COVER : TOP_OTHER;
     }

@@ -202,6 +202,9 @@ int setup_leave(const char *dir, bool force, bool dry_run)
     if (dry_run) return code;
     if (!code) printf("left the cluster%s%s\n", m.node.id ? "; the data stays in " : "", m.node.id ? m.data : "");
     for (unsigned i = 0; !code && i < m.stores.n; i++) printf("the store %s is kept too\n", m.stores.path[i]);
+    if (!code && m.system && !m.no_mount)
+        printf("the mount point is kept; if it refuses to be deleted or reused, run `chattr -i %s`\n",
+               text_word(m.mount).text);
     if (!code && knows_grant) print_steps_to_rejoin(&m, &grant);
     return code;
 }

@@ -134,9 +134,12 @@ static int correct_mount(struct setup *s, struct machine *changed)
     free(point);
     const char *option = other_point ? "--mount" : r->writeback && !changed->writeback ? "--writeback" : NULL;
     if (!option) return EXIT_OK;
+    /* A mount point that was changed in /etc/fstab would have no seal. */
+    const char *advice = other_point ? "; run the command with --no-mount, and then with the new --mount"
+                                     : "; edit /etc/fstab to change the mount";
     if (changed->stage >= STAGE_MEMBER)
         return fail(EXIT_FAILED, "%s is already set up without this %s, and was left unchanged%s",
-                    machine_subject(changed), option, changed->system ? "; edit /etc/fstab to change the mount" : "");
+                    machine_subject(changed), option, changed->system ? advice : "");
     changed->writeback |= r->writeback;
     return other_point ? choose_mount(s, changed) : EXIT_OK;
 }
