@@ -130,7 +130,7 @@ while IFS='|' read -r cause fault; do
         systemctl daemon-reload" </dev/null
     expect 1 "host$other has given up: $cause" on 1 "quorumfs service move redis --to host$other" </dev/null
 done <<'END'
-redis-server.service has|[Service]\nExecStartPre=/missing
+redis-server.service has|[Service]\nRestart=no\nExecStartPre=/missing
 a condition of redis-server|[Unit]\nConditionPathExists=/missing
 END
 on $other "rm /run/systemd/system/redis-server.service.d/fault.conf; systemctl daemon-reload"
