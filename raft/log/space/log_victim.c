@@ -226,11 +226,16 @@ static bool is_exhausted(const struct log *log)
     return log->room == 0 && log->cfg.spare_segments && !log->gc.retains && raft__payload_must_borrow(log);
 }
 
+static bool yields_spare(const struct log *log, const struct seg *s)
+{
+    if (!s || s->store || s->lost || (s->waste && !heap_contains(&s->rank))) return false;
+    return s->pages == log->cfg.segment_bytes / PAGE_BYTES;
+}
+
 /* Returns whether compacting the segment would yield a spare, and fill at most half of another. */
 static bool is_sparse(const struct log *log, const struct seg *s)
 {
-    if (!s || s->store || s->lost || (s->waste && !heap_contains(&s->rank))) return false;
-    return s->pages == log->cfg.segment_bytes / PAGE_BYTES && s->live <= log->cfg.segment_bytes / 2;
+    return yields_spare(log, s) && s->live <= log->cfg.segment_bytes / 2;
 }
 
 /* The log alternates between two segments, and the values get half of a third. */
@@ -243,11 +248,12 @@ enum log_exhaustion log_exhaustion(const struct log *log)
     return unused < needed ? LOG_EXHAUSTED : LOG_EXHAUSTED_BUT_COMPACTS;
 }
 
+/* The copies of any victim fit in one segment. A dense one counts too, because the disk may have no other. */
 bool raft__victim_replaces_spare(const struct log *log)
 {
     const struct gc *g = &log->gc;
     if (g->victim == SEG_NONE || g->bad || g->damaged || log->borrowed) return false;
-    return is_sparse(log, raft__seg_at(log, g->victim));
+    return yields_spare(log, raft__seg_at(log, g->victim));
 }
 
 /* Compaction takes only the segments that a checkpoint has covered, and a checkpoint needs its file. */
