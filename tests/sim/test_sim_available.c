@@ -382,6 +382,7 @@ enum layout { PLAIN_DISKS, DATA_DISKS, SHARED_DISK, ONE_LARGE_MACHINE, LAYOUTS }
 enum ending { AS_IT_IS, PART_GIVEN_UP, IMAGE_OVERWRITTEN, CACHE_FILLED, ENDINGS };
 enum { SPARE = SERVERS, MAINTENANCE_STEPS = 3, PHOTO_BYTES = PAYLOAD_BYTES, SORTED_OUT = 18 };
 enum { MACHINE_BYTES = 256 * MIB };
+enum { COMPACTING_MS = 10000 }; /* A member that has made space for missing data goes on compacting for a while. */
 
 static struct {
     enum layout layout;
@@ -744,7 +745,7 @@ static void deletions_end_the_shortage_of_a_member(uint64_t seed)
     while (files % 8 || df() > 2 * m.noise) fill_by(create(name_of(files++)), PHOTO_BYTES, PHOTO_BYTES);
     /* The last files wait for the members' reports, without which df is exact only to m.noise. */
     for (; df(); sim_sleep(w.c, 500)) fill_by(create(name_of(files++)), PHOTO_BYTES, PHOTO_BYTES);
-    sim_sleep(w.c, 3000);
+    sim_sleep(w.c, COMPACTING_MS);
     REQUIRE(shortage_of(node_own_report(m.weak->node), LARGE_SEGMENT, 0).level == SHORTAGE_LOW);
     for (unsigned file = 0; file < files; file += 9) run(on_name(KV_UNLINK, name_of(file)));
     sim_sleep(w.c, 3000);
@@ -780,7 +781,7 @@ static void a_rewrite_uses_what_df_offers(uint64_t seed)
     fill_by(ino, PHOTO_BYTES, PHOTO_BYTES);
     while (files % 8 || df() > NEEDED - 2 * MIB) fill_by(create(name_of(files++)), PHOTO_BYTES, PHOTO_BYTES);
     run((struct kv_op){.code = KV_COMPRESSION_SET, .mode = 1});
-    sim_sleep(w.c, 3000);
+    sim_sleep(w.c, COMPACTING_MS);
     REQUIRE(df() < NEEDED && repack(ino, 0).obstacle == KV_REPACK_SPACE);
     for (unsigned file = 0; file < files; file += 9) run(on_name(KV_UNLINK, name_of(file)));
     sim_sleep(w.c, 30000);
