@@ -21,6 +21,7 @@
 #include <inttypes.h>
 
 #include "raft/data/data_priv.h"
+#include "raft/log/space/capacity.h"
 #include "raft/log/stores/store_change.h"
 
 #define STEP_ENTRIES  4096u
@@ -238,18 +239,23 @@ static bool has_queued(const struct refill *r) { return r->queue_at < r->queue.n
 
 static bool is_probing(const struct refill *r) { return r->band.last && r->band.probed; }
 
-/* Returns how much more may be requested. A move, and a repair that cannot be completed, leave space for new writes.
- * Coding does not, or a full cluster could not begin. */
+static bool is_optional(const struct refill *r) { return r->band.last && !r->band.owed; }
+
+/* Returns how much more may be requested while space is left for new writes. Coding leaves none, or a full cluster
+ * could not begin. */
 static uint64_t space_allowance(const struct node_data *nd)
 {
-    const struct refill *r = &nd->refill;
-    bool optional = r->band.last && !r->band.owed;
-    if (is_probing(r)) return UINT64_MAX;
-    if (!optional && !log_lacks(nd->log, r->missing, 0)) return UINT64_MAX;
+    if (is_probing(&nd->refill)) return UINT64_MAX;
     uint64_t room = min_u64(log_room(nd->log), LOG_CAPACITY_MAX);
     uint64_t bytes = 2 * (room - min_u64(room, pass_frees_space(nd) ? 0 : nd->cfg->log.segment_bytes));
     struct repair_load load = repair_load(nd->queue, REPAIR_REFILL);
     return bytes - min_u64(bytes, load.request_bytes + load.store_bytes);
+}
+
+/* A repair that can be completed may take that space too. */
+static bool may_take_last_space(const struct node_data *nd)
+{
+    return !is_optional(&nd->refill) && !log_lacks(nd->log, nd->refill.missing, 0);
 }
 
 static void request_queued(struct node_data *nd, uint64_t allowance)
@@ -330,12 +336,15 @@ static bool any_peer_up(const struct node_data *nd)
     return false;
 }
 
-/* Dropped columns leave segments partly used, and a small disk would compact those only once it is fuller than a fetch
- * may make it. */
-static void make_room_for_columns(struct node_data *nd)
+/* A disk compacts dense segments only once it is fuller than a fetch may make it, so the fetch asks for that. Dropped
+ * columns leave such segments too. Returns whether a repair waits for the compaction, which needs the last space. */
+static bool make_room(struct node_data *nd)
 {
+    const struct refill *r = &nd->refill;
     struct band b;
-    if (nd->refill.band.last && data__band_at(nd, nd->refill.band.last, &b) && b.striped) log_make_room(nd->log);
+    if (!is_optional(r) && log_compactable_bytes(nd->log)) return log_make_room(nd->log);
+    if (r->band.last && data__band_at(nd, r->band.last, &b) && b.striped) log_make_room(nd->log);
+    return false;
 }
 
 static void fetch_step(struct node_data *nd)
@@ -346,8 +355,12 @@ static void fetch_step(struct node_data *nd)
         walk(nd);
     }
     uint64_t allowance = has_queued(r) ? space_allowance(nd) : UINT64_MAX;
-    if (!allowance) make_room_for_columns(nd);
-    r->pass.no_space |= !allowance && repair_idle(nd->queue, REPAIR_REFILL);
+    if (!allowance && make_room(nd))
+        step_at(nd, now(nd) + POLL_NS);
+    else if (!allowance && may_take_last_space(nd))
+        allowance = UINT64_MAX;
+    else
+        r->pass.no_space |= !allowance && repair_idle(nd->queue, REPAIR_REFILL);
     bool cut_off =
         r->pass.waiting_bytes && (!any_peer_up(nd) || (r->band.last && r->pass.waiting_bytes > GIVE_UP_BYTES));
     bool outdated = r->band.last && !data__holding_wants(nd, r->band.last, r->band.serial);

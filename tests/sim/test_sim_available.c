@@ -754,6 +754,68 @@ static void deletions_end_the_shortage_of_a_member(uint64_t seed)
     end();
 }
 
+static unsigned fill_with_photos(unsigned file, uint64_t left_bytes)
+{
+    while (df() > left_bytes) fill_by(create(name_of(file++)), PHOTO_BYTES, PHOTO_BYTES);
+    return file;
+}
+
+static bool some_member_lacks_data(void)
+{
+    for (unsigned i = 0; i < SERVERS; i++) {
+        const struct node_report *report = node_own_report(w.c->servers[i].node);
+        if (report->missing_bytes || !report->complete) return true;
+    }
+    return false;
+}
+
+static uint64_t short_bytes(void)
+{
+    struct kv_copies_status status;
+    run((struct kv_op){.code = KV_COPIES_STATUS});
+    REQUIRE(kv_copies_status_decode(buf_slice(&w.a.reply), &status) == 0);
+    return status.short_bytes;
+}
+
+/* The leader's claim may be one report old. */
+static void await_all_copies(void)
+{
+    const uint64_t until = now_ms() + PATIENCE_MS;
+    for (sim_sleep(w.c, 3000); some_member_lacks_data(); sim_sleep(w.c, 1000)) {
+        REQUIRE(short_bytes() || !some_member_lacks_data());
+        REQUIRE(now_ms() < until);
+    }
+    sim_sleep(w.c, 2000);
+    REQUIRE(short_bytes() == 0);
+}
+
+/* The others compact faster, so they commit data for which this member has yet to make space. */
+static void a_slow_member_stores_all_of_a_burst(uint64_t seed)
+{
+    begin_layout(seed, __func__, PLAIN_DISKS, KV_COPIES_AUTO);
+    for (unsigned i = 0; i < SERVERS; i++) sim_disk_capacity(w.c->servers[i].disk, 3ULL * DISK_BYTES);
+    sim_sleep(w.c, 2000);
+    sim_disk_slow(m.weak->disk, 1 + seed % 4);
+    fill_with_photos(0, 2 * m.noise);
+    await_all_copies();
+    end();
+}
+
+/* Its segments are too dense to be compacted unless something needs their space. */
+static void a_member_compacts_for_the_data_that_it_lacks(uint64_t seed)
+{
+    begin_layout(seed, __func__, PLAIN_DISKS, KV_COPIES_AUTO);
+    const unsigned files = fill_with_photos(0, m.noise);
+    await_all_copies();
+    sim_server_end(w.c, m.weak->at, SIM_KILLED);
+    for (unsigned file = 0; file < files; file += 6) run(on_name(KV_UNLINK, name_of(file)));
+    sim_sleep(w.c, 3000);
+    fill_with_photos(files, m.noise / 2);
+    sim_server_start(w.c, m.weak->at);
+    await_all_copies();
+    end();
+}
+
 static struct kv_repack_result repack(uint64_t ino, uint32_t flags)
 {
     struct kv_repack_result result;
@@ -1437,6 +1499,8 @@ SCENARIO(snapshots_yield_once_a_member_is_given_up, 1)
 SCENARIO(snapshots_yield_to_files_that_have_settled, 1)
 SCENARIO(a_full_cluster_repacks_an_image, 1)
 SCENARIO(deletions_end_the_shortage_of_a_member, 1)
+SCENARIO(a_slow_member_stores_all_of_a_burst, 2)
+SCENARIO(a_member_compacts_for_the_data_that_it_lacks, 20)
 SCENARIO(a_rewrite_uses_what_df_offers, 1)
 SCENARIO(rises_despite_snapshots_a_backup_and_an_absent_mount, 3)
 SCENARIO(protected_snapshots_free_nothing, 1)
@@ -1481,6 +1545,8 @@ int main(void)
         cmocka_unit_test(test_snapshots_yield_to_files_that_have_settled),
         cmocka_unit_test(test_a_full_cluster_repacks_an_image),
         cmocka_unit_test(test_deletions_end_the_shortage_of_a_member),
+        cmocka_unit_test(test_a_slow_member_stores_all_of_a_burst),
+        cmocka_unit_test(test_a_member_compacts_for_the_data_that_it_lacks),
         cmocka_unit_test(test_a_rewrite_uses_what_df_offers),
         cmocka_unit_test(test_rises_despite_snapshots_a_backup_and_an_absent_mount),
         cmocka_unit_test(test_protected_snapshots_free_nothing),

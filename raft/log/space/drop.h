@@ -41,8 +41,8 @@ void log_drop_unlisted(struct log *log, uint64_t index, struct log_lister lister
 
 /* ---- space and durability ---- */
 
-/* Makes the log tight for a few seconds, so that it compacts all that it can. */
-void log_make_room(struct log *log);
+/* Makes the log tight for a few seconds, so that it compacts all that it can. Returns whether that may free space. */
+bool log_make_room(struct log *log);
 
 /* Returns the part of log_capacity() that log_store() does not use, because a store is faulty. */
 uint64_t log_closed_to_moves(const struct log *log);

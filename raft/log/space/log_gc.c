@@ -276,10 +276,11 @@ void log_keep_only(struct log *log, void (*ranges)(void *arg, log_range_fn *emit
     raft__gc_wake(log);
 }
 
-void log_make_room(struct log *log)
+bool log_make_room(struct log *log)
 {
     log->tight_until = max_u64(log->tight_until, clock_now(log->clock) + MAKE_ROOM_NS);
     raft__gc_wake(log);
+    return log->gc.sweeping || log_reclaiming(log);
 }
 
 /* These two free the ranges. */
