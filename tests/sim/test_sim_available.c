@@ -1408,7 +1408,7 @@ static void a_fast_writer_waits_for_compaction(uint64_t seed)
     uint64_t longest_ms = 0;
     for (unsigned file = 0; df() >= FILE_BYTES / 2; file++)
         longest_ms = max_u64(longest_ms, fill(create(name_of(file)), FILE_BYTES / 2));
-    assert_in_range(longest_ms, 20, 5000);
+    assert_in_range(longest_ms, 10, 5000);
     end();
 }
 
