@@ -1,7 +1,9 @@
 /* lone_writer.h - decides when the leadership moves to the member whose machine makes nearly all changes.
  *
- * A client on the leader's machine needs no network and no encryption. A lone chmod there takes 0.87 of the wake-ups
- * and 0.6 of the processor time (`bench/run shell --leader pinned,same` on a busy machine, without thrift.h).
+ * A client on the leader's machine needs no network and no encryption.
+ *
+ * Gain: on three hosts, a lone commit takes 0.94 of the processor time (medians of nine rounds of
+ * `bench/run shell --rows 'lone-*' --leader other,pinned`), and tar takes 0.87 of the time (`bench/run untuned`).
  *
  * The leader counts the changes from each member's machine. All other changes, including those from its own machine,
  * count for member 0, to which it never moves. A member that has been the lone writer for two seconds gets a *trial*
