@@ -17,6 +17,9 @@ struct thrift {
 
 static uint64_t batch_ns(const struct node *n) { return n->cfg.heartbeat_ms * NS_PER_MS / 4; }
 
+/* A batch that is large for a segment would leave much of the segment's end unused. */
+static uint64_t batch_bytes(const struct node *n) { return min_u64(HELD_BYTES_MAX, n->cfg.log.segment_bytes / 8); }
+
 static void on_timer(struct timer *timer) { node__thrift_release(timer->arg); }
 
 void node__thrift_init(struct peer *p)
@@ -134,7 +137,7 @@ bool node__thrift_collect(struct peer *p, const struct raft_msg *m)
     if (!collects || t->held.term != m->term || t->held.index + t->held.n != m->index) node__thrift_release(p);
     if (!collects) return false;
     hold(t, m, bytes, now);
-    if (t->held.n >= HELD_MAX || t->held_bytes >= HELD_BYTES_MAX || now >= t->held_since + batch_ns(n))
+    if (t->held.n >= HELD_MAX || t->held_bytes >= batch_bytes(n) || now >= t->held_since + batch_ns(n))
         node__thrift_release(p);
     else
         clock_arm(n->clock, &t->timer, now + min_u64(THRIFT_NS, batch_ns(n)));
