@@ -1,5 +1,6 @@
 /* checkpoint_write.c - writes this node's checkpoints in the background, a few blocks in each loop iteration. */
 #include "raft/node/node_priv.h"
+#include "raft/stream.h"
 
 #define BLOCKS_A_TURN  4
 #define KEEP_INTERVALS 4u  /* the log that is kept for a follower, in checkpoint intervals */
@@ -170,6 +171,7 @@ static uint64_t first_needed(struct node *n)
 static void commit(struct node *n)
 {
     struct log_ckpt *file = end_blocks(n);
+    node_end_stream(n); /* On a tight disk, the entries of a batch would be gone before it leaves. */
     log_ckpt_trail(file, oldest_sent(n));
     log_ckpt_keep(file, first_needed(n));
     if (n->ckpt.reclaim.wanted) log_ckpt_omit_trail(file);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
+#include "raft/log/space/drop.h"
 #include "raft/node/node_priv.h"
 
 #define NODES    3u
@@ -133,6 +134,23 @@ static void a_batch_is_limited_in_bytes(void **state)
         lag = max_u64(lag, lag_of(&s, s.far));
     }
     assert_in_range(lag, 4, 12);
+    rig_stop(&s.rig);
+}
+
+/* A tight disk keeps no log behind its checkpoint. */
+static void a_checkpoint_drops_no_entry_of_a_batch(void **state)
+{
+    struct scene s;
+    start_stream(&s);
+    struct node *leader = s.cluster->servers[s.leader].node;
+    for (unsigned trims = 0; trims < 3;) {
+        const uint64_t first = log_first(leader->log);
+        log_make_room(leader->log);
+        put(&s);
+        trims += log_first(leader->log) > first;
+        assert_false(node__peer(leader, s.far + 1)->snap.active);
+        assert_in_range(s.puts, 0, 100 * PUTS);
+    }
     rig_stop(&s.rig);
 }
 
@@ -280,6 +298,7 @@ int main(void)
         cmocka_unit_test(a_batch_is_limited_in_time),
         cmocka_unit_test(a_batch_is_limited_in_entries),
         cmocka_unit_test(a_batch_is_limited_in_bytes),
+        cmocka_unit_test(a_checkpoint_drops_no_entry_of_a_batch),
         cmocka_unit_test(an_entry_after_a_pause_waits_only_on_a_shared_disk),
         cmocka_unit_test(a_witness_is_not_relied_on),
         cmocka_unit_test(a_fault_of_a_needed_node_delays_one_commit),
