@@ -1476,7 +1476,7 @@ static void coding_never_lowers_it(uint64_t seed)
     run(kv_op_parity_set((struct kv_parity){.on = true}));
     for (uint64_t until = now_ms() + 15000; now_ms() < until; sim_sleep(w.c, 10)) {
         uint64_t shown = df();
-        assert_in_range(shown, highest - SEGMENT - SEGMENT / 8, w.empty);
+        assert_in_range(shown, highest - SEGMENT, w.empty);
         highest = max_u64(highest, shown);
     }
     REQUIRE(highest > before + (uint64_t)KEPT_MAX * FILE_BYTES / 6);
