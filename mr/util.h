@@ -7,6 +7,7 @@
 #include "base/codec.h"
 #include "base/base.h"
 #include "base/format.h"
+#include "base/scoped.h"
 #include "mr/text.h"
 #include "util/file.h"
 

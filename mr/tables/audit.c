@@ -56,11 +56,10 @@ static void put_place(const struct mr_audit *audit, struct mr_place place, bool 
 {
     uint32_t index = file_of(audit->plan, place);
     struct format f = audit->job->format;
-    struct buf row = {0};
+    SCOPED_BUF row = {0};
     if (f.table.join.kind) f = mr__join_format(&f, index < f.table.join.other.files ? MR_JOIN_OTHER : MR_JOIN_INPUT);
     mr__input_locate(&audit->plan->files[index], &f, place.offset, out, &row);
     if (shows_row && row.n) buf_printf(out, ": '%s'", text_show(text_skip_bom(buf_slice(&row))).text);
-    buf_free(&row);
 }
 
 /* Ends a line of the report with the first row that a tally has counted. */
@@ -145,9 +144,8 @@ static size_t counted_paths(const struct mr_audit *audit, const struct mr_accoun
 static struct text_shown show_path(const struct mr_audit *audit, size_t index)
 {
     struct slice paths = buf_slice(&audit->job->format.table.query->paths);
-    struct buf space = {0};
+    SCOPED_BUF space = {0};
     struct text_shown shown = text_show(mr__fields_at(MR_QUOTED_TABS, paths, (uint32_t)index + 1, &space));
-    buf_free(&space);
     return shown;
 }
 
@@ -163,7 +161,7 @@ static size_t find_blind_condition(const struct format *f, const struct mr_accou
 {
     const struct mr_query *q = f->table.query;
     struct selection tested;
-    struct buf unused = {0};
+    SCOPED_BUF unused = {0};
     size_t blind = SIZE_MAX;
     int rc = mr__selection_open("--where", &tested, mr__input_dialect(f), q->tested, buf_slice(&q->paths), "", &unused);
     for (size_t i = 0; rc == 0 && i < mr__tallies(total, MR_TALLY_FILTERED); i++) {
@@ -177,7 +175,6 @@ static size_t find_blind_condition(const struct format *f, const struct mr_accou
         if (mr__tally(total, MR_TALLY_FILTERED, i)->count) blind = path;
     }
     mr__selection_free(&tested);
-    buf_free(&unused);
     return blind;
 }
 
@@ -240,7 +237,7 @@ static void put_log_notes(const struct mr_audit *audit, const struct mr_account 
 
 static bool explain_forms(const struct mr_audit *audit, struct buf *why)
 {
-    struct buf all = {0}, problem = {0};
+    SCOPED_BUF all = {0}, problem = {0};
     const struct mr_place *place;
     buf_reserve(&all, 1);
     for (size_t i = 0, maps = audit->plan->splits_n; i < maps + audit->job->reducers; i++) {
@@ -251,8 +248,6 @@ static bool explain_forms(const struct mr_audit *audit, struct buf *why)
                                    all.n / sizeof(struct mr_evidence), &place, &problem);
     if (place) put_place(audit, *place, false, why);
     if (found) buf_printf(why, "%s%s", place ? ": " : "", (const char *)problem.p);
-    buf_free(&all);
-    buf_free(&problem);
     return found;
 }
 

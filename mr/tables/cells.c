@@ -7,11 +7,10 @@
 /* A number is none, also with a percent or currency sign, as in -5%, -$1.50 or -1,50 €. */
 static bool is_formula(struct slice cell)
 {
-    struct buf space = {0};
+    SCOPED_BUF space = {0};
     while (cell.n && cell.p[0] <= ' ') cell = slice_after(cell, 1);
     if (cell.n == 0 || !strchr("=+-@", cell.p[0]) || mr__is_number(cell)) return false;
     bool is_amount = mr__number_take_sign(&cell, &space) && mr__is_number(cell);
-    buf_free(&space);
     return !is_amount;
 }
 

@@ -298,20 +298,19 @@ int mr__selection_open(const char *option, struct selection *s, struct dialect d
 uint32_t mr__find_column(struct slice name, struct dialect d, struct slice header)
 {
     struct selection selection;
-    struct buf unused = {0};
+    SCOPED_BUF unused = {0};
     if (name.n == 0) return 0;
     char *list = mr__str(name);
     int rc = mr__selection_open("", &selection, d, list, header, "", &unused);
     uint32_t column = rc == 0 && selection.count == 1 ? selection.columns[0] : 0;
     mr__selection_free(&selection);
-    buf_free(&unused);
     free(list);
     return column;
 }
 
 void mr__put_assignment(struct dialect d, struct slice header, uint32_t column, struct slice value, struct buf *out)
 {
-    struct buf item = {0}, space = {0};
+    SCOPED_BUF item = {0}, space = {0};
     struct slice name = text_trim(mr__drop_padded_quotes(d, mr__fields_at(d, header, column, &space)));
     if (mr__find(name, ',') < name.n || mr__find(name, '=') < name.n)
         mr__put_quoted(MR_COMMAS, "", name, &item);
@@ -323,8 +322,6 @@ void mr__put_assignment(struct dialect d, struct slice header, uint32_t column, 
     }
     buf_printf(&item, "=%.*s", (int)value.n, value.p);
     buf_printf(out, "%s", text_word((const char *)item.p).text);
-    buf_free(&item);
-    buf_free(&space);
 }
 
 const char *mr__selection_option(const struct format *f)

@@ -37,7 +37,7 @@ static void put_type_advice(const struct format *f, size_t index, struct buf *wh
         field = field - q->keys_n <= q->figures_n ? q->keys_n + q->figures[field - q->keys_n - 1].value + 1 : 0;
     if (!field) return;
     struct slice header = buf_slice(f->input == MR_IN_JSONL ? &q->paths : &f->table.header);
-    struct buf item = {0}, space = {0};
+    SCOPED_BUF item = {0}, space = {0};
     struct dialect d = f->table.columns ? MR_COMMAS : mr__input_dialect(f);
     struct slice name =
         mr__fields_at(d, f->table.columns ? slice_str(f->table.columns) : header, (uint32_t)field, &space);
@@ -52,8 +52,6 @@ static void put_type_advice(const struct format *f, size_t index, struct buf *wh
     buf_printf(why,
                "; give --type %s for the order of text, or a format such as %s, or write all its cells as one type",
                text_word((const char *)item.p).text, "NAME=time:%m/%d/%Y");
-    buf_free(&item);
-    buf_free(&space);
 }
 
 static void explain(const struct format *f, const struct mr_evidence *first, const struct mr_evidence *other,

@@ -11,7 +11,7 @@
 static void put_column(const struct mr_key_scope *s, uint32_t column, bool is_named, struct buf *list)
 {
     char *number = str_printf("%u", column);
-    struct buf space = {0};
+    SCOPED_BUF space = {0};
     if (is_named || (column <= mr__fields_count(s->dialect, s->headers[0]) &&
                      mr__key_named(s->dialect, s->headers[0], number, false, &(struct named_key){0})))
         mr__put_quoted(MR_COMMAS, "",
@@ -19,7 +19,6 @@ static void put_column(const struct mr_key_scope *s, uint32_t column, bool is_na
                        list);
     else
         buf_printf(list, "%s", number);
-    buf_free(&space);
     free(number);
 }
 
@@ -53,7 +52,7 @@ int mr__grouping_resolve(struct format *f, struct slice header, struct buf *why)
                                  f->input == MR_IN_JSONL ? MR_KEYS_OF_JSON : MR_KEYS_OF_ROWS, 0};
     struct slice old = slice_str(f->table.columns);
     struct slice others = slice_after(old, mr__fields_length(MR_COMMAS, old, (uint32_t)q->keys_n + f->order.keys_n));
-    struct buf list = {0};
+    SCOPED_BUF list = {0};
     int rc = 0;
     buf_append(&list, old.p, mr__fields_length(MR_COMMAS, old, (uint32_t)q->keys_n));
     f->order.keys_n = 0;
@@ -68,7 +67,6 @@ int mr__grouping_resolve(struct format *f, struct slice header, struct buf *why)
     put_bytes(&list, others);
     free(f->table.columns);
     f->table.columns = mr__str(buf_slice(&list));
-    buf_free(&list);
     return rc;
 }
 

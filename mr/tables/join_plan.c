@@ -57,10 +57,9 @@ int mr__join_check_other(const struct format *f, struct buf *why)
 {
     struct plan other = {0};
     struct mr_join_table table = {0};
-    struct buf header = {0};
+    SCOPED_BUF header = {0};
     int rc = list_other(f, &(struct plan_options){0}, &other, why);
     if (rc == 0) rc = learn_other(f, &other, &table, &header, why);
-    buf_free(&header);
     buf_free(&table.header);
     mr__plan_free(&other);
     return rc;
@@ -69,14 +68,13 @@ int mr__join_check_other(const struct format *f, struct buf *why)
 static int learn_both(struct format *f, struct plan *input, struct plan *other, struct buf *why)
 {
     struct mr_join_table *tables = f->table.join.tables;
-    struct buf header = {0};
+    SCOPED_BUF header = {0};
     int rc = learn(f, MR_JOIN_INPUT, input, &tables[MR_JOIN_INPUT], &header, why);
     if (rc == 0) rc = learn_other(f, other, &tables[MR_JOIN_OTHER], &header, why);
     if (mr__summarizes(f))
         put_bytes(&f->table.header, buf_slice(&header));
     else if (f->table.copies_header && tables[MR_JOIN_INPUT].width)
         put_bytes(&f->table.output_header, buf_slice(&header));
-    buf_free(&header);
     return rc;
 }
 
@@ -168,10 +166,9 @@ static int choose_method(struct job *j, uint64_t split_bytes, const struct plan_
 {
     struct format *f = &j->format;
     struct format format = mr__join_format(f, MR_JOIN_OTHER);
-    struct buf problem = {0};
+    SCOPED_BUF problem = {0};
     bool in_memory = fits(j, how, input, other, &problem);
     int rc = !in_memory && mr__summarizes(f) ? refuse_summary(buf_slice(&problem), why) : 0;
-    buf_free(&problem);
     f->order.map_only = in_memory && !mr__summarizes(f);
     free(other->splits);
     other->splits = NULL;

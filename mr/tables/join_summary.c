@@ -164,7 +164,7 @@ static void note_sign(struct mr_join_summary *s, struct source *source, uint32_t
     const struct mr_cell *cell = &s->row->cells[source->index];
     char space[MR_FIXED_TEXT_MAX];
     uint8_t bytes[sizeof sign];
-    struct buf shown = {0};
+    SCOPED_BUF shown = {0};
     source->sign = sign;
     if (sign > 1) buf_append(&shown, bytes, (size_t)utf8proc_encode_char((int32_t)sign - 1, bytes));
     put_bytes(&shown,
@@ -172,7 +172,6 @@ static void note_sign(struct mr_join_summary *s, struct source *source, uint32_t
                   ? cell->text
                   : mr__fixed_print(&(struct fixed_sum){.units = cell->term.units, .scale = cell->term.scale}, space));
     mr__forms_note(s->row->rows->forms, use_of(s->row->query, source->index), MR_TRAIT_SIGN, sign, buf_slice(&shown));
-    buf_free(&shown);
 }
 
 /* `at` is NULL for a row without a match. */

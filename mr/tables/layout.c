@@ -291,7 +291,7 @@ static size_t find_other_width(const struct format *f, struct slice header, stru
     struct search s = {.format = f, .text = text, .whole = whole};
     struct walk w = {.dialect = mr__record_dialect(f)};
     size_t width = mr__fields_count(w.dialect, header), named = mr__fields_filled(w.dialect, header), other = 0;
-    struct buf squeezed = {0};
+    SCOPED_BUF squeezed = {0};
     struct slice row;
     for (uint32_t rows = 0; rows < RIVAL_LINES && w.at < text.n && next_record(&s, &w, true, &row);) {
         if (text_trim(row).n == 0 || (row.p[0] == '#' && header.p[0] == '#')) continue;
@@ -307,7 +307,6 @@ static size_t find_other_width(const struct format *f, struct slice header, stru
         }
         if (rows++ == 0 || fields + 1 == named) other = fields;
     }
-    buf_free(&squeezed);
     return other;
 }
 

@@ -27,14 +27,13 @@ static bool next_item(struct slice *list, struct item *item)
 struct mr_missing *mr__missing_new(const char *list, struct dialect d, struct slice header)
 {
     struct slice rest = slice_str(list ? list : "");
-    struct buf space = {0};
+    SCOPED_BUF space = {0};
     struct mr_missing *m = xcalloc(1, sizeof *m);
     for (struct item item; next_item(&rest, &item);) {
         uint32_t column = mr__find_column(item.column, d, header);
         put_u32(&m->markers, column);
         put_slice32(&m->markers, text_trim(mr__fields_unquote(MR_COMMAS, column ? item.text : item.whole, &space)));
     }
-    buf_free(&space);
     return m;
 }
 

@@ -79,10 +79,9 @@ enum likeness { OTHER_ROW, SAME_HEADER, SAME_NAMES, SAME_CELL };
 
 static bool has_only_numbers(struct dialect d, struct slice header)
 {
-    struct buf space = {0};
+    SCOPED_BUF space = {0};
     bool more = true, is_number = true;
     while (more && is_number) is_number = mr__is_number(mr__fields_take(d, &header, &more, &space));
-    buf_free(&space);
     return is_number;
 }
 
@@ -106,7 +105,7 @@ static enum likeness compare_with_header(const struct mr_records *r, struct slic
 {
     const struct format *f = mr__split_format(r->in);
     struct dialect d = mr__input_dialect(f);
-    struct buf squeezed = {0};
+    SCOPED_BUF squeezed = {0};
     struct slice header;
     mr__split_header_text(r->in, &header);
     if (mr__divides_at_blanks(f)) {
@@ -119,7 +118,6 @@ static enum likeness compare_with_header(const struct mr_records *r, struct slic
     else if (mr__fields_filled(d, header) > 1 && mr__headers_share_names(d, header, record))
         likeness = SAME_NAMES;
     if (likeness == SAME_HEADER && has_only_numbers(d, header)) likeness = SAME_NAMES;
-    buf_free(&squeezed);
     return likeness;
 }
 

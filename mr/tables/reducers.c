@@ -15,10 +15,9 @@ static enum mr_summary summary_of(struct mr_ctx *c) { return mr__context_task(c)
 
 static int refuse(struct mr_ctx *c, enum mr_summary summary, struct mr_bytes key, struct mr_bytes value)
 {
-    struct buf text = {0};
+    SCOPED_BUF text = {0};
     mr__decimal_complain_as(&text, mr__summary_verb(summary), text_of(key), text_of(value));
     c->fail(c, "%.*s", (int)text.n, text.p);
-    buf_free(&text);
     return 1;
 }
 
@@ -72,7 +71,7 @@ static int find_extreme(struct mr_ctx *c, enum mr_summary summary, struct mr_byt
 static int emit_extreme(struct mr_ctx *c, enum mr_summary summary, bool is_final, struct mr_bytes key,
                         struct mr_values *values)
 {
-    struct buf text = {0};
+    SCOPED_BUF text = {0};
     struct decimal best;
     int result = find_extreme(c, summary, key, values, &text);
     if (result == 0 && is_final && mr__decimal_parse(buf_slice(&text), &best)) {
@@ -85,7 +84,6 @@ static int emit_extreme(struct mr_ctx *c, enum mr_summary summary, bool is_final
     }
     struct slice printed = buf_slice(&text);
     if (result == 0) emit_result(c, key, is_final && mr__is_ranked(printed) ? mr__ranked_text(printed) : printed);
-    buf_free(&text);
     return result;
 }
 
@@ -125,7 +123,7 @@ static int64_t take_count(struct mr_ctx *c, struct slice *value)
 static int mean_reduce(struct mr_ctx *c, struct mr_bytes key, struct mr_values *values)
 {
     struct decimal_sum sum;
-    struct buf text = {0};
+    SCOPED_BUF text = {0};
     uint64_t total = 0;
     int result = 0;
     mr__sum_init(&sum);
@@ -145,7 +143,6 @@ static int mean_reduce(struct mr_ctx *c, struct mr_bytes key, struct mr_values *
     }
     if (result == 0) emit_result(c, key, buf_slice(&text));
     mr__sum_free(&sum);
-    buf_free(&text);
     return result;
 }
 

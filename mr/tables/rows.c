@@ -207,11 +207,10 @@ void mr__rows_explain(const struct mr_rows *r, struct buf *why)
 
 struct text_shown mr__rows_column_name(const struct mr_rows *r, uint32_t column)
 {
-    struct buf space = {0};
+    SCOPED_BUF space = {0};
     char digits[MR_DECIMAL_MAX];
     struct text_shown name = text_show(reads_json(r) ? mr__fields_at(r->dialect, mr__rows_names(r), column, &space)
                                                      : mr__decimal(digits, column));
-    buf_free(&space);
     return name;
 }
 

@@ -226,12 +226,11 @@ struct mr_field_types *mr__field_types_new(const struct format *f)
 {
     struct mr_field_types *t = xcalloc(1, sizeof *t);
     struct slice header = buf_slice(f->input == MR_IN_JSONL ? &f->table.query->paths : &f->table.header);
-    struct buf unused = {0};
+    SCOPED_BUF unused = {0};
     struct dialect d = mr__input_dialect(f);
     if (f->table.join.kind) d = (struct dialect){.separator = '\t', .csv = f->table.join.quotes};
     mr__types_open(&t->types, f, d, header, &unused);
     if (f->table.columns && mr__selection_of_job(f, &t->columns, d, header, "", &unused) < 0) mr__types_free(&t->types);
-    buf_free(&unused);
     return t;
 }
 

@@ -81,10 +81,9 @@ struct mr_zone {
 struct mr_zone *mr__zone_open(struct slice name)
 {
     struct mr_zone *zone = xcalloc(1, sizeof *zone);
-    struct buf file = {0};
+    SCOPED_BUF file = {0};
     zone->path = str_printf(MR_ZONES "/%.*s", (int)name.n, name.p);
     bool is_zone = file_read(zone->path, MIB, &file) == 0 && mr__starts_with(buf_slice(&file), slice_str("TZif"));
-    buf_free(&file);
     if (!is_zone) mr__zone_free(zone);
     return is_zone ? zone : NULL;
 }

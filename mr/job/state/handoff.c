@@ -52,13 +52,12 @@ static void pass_quotes(const struct job *earlier, struct job *later)
 static bool needs_csv(const struct job *earlier, const struct mr_options *o, const struct mr_settings *s)
 {
     struct program map = {0};
-    struct buf unused = {0};
+    SCOPED_BUF unused = {0};
     if (!quoted_separator(earlier) || mr__writes_csv(&earlier->format)) return false;
     if (s->record_lines > 1 || (o->separator && (uint8_t)o->separator != quoted_separator(earlier))) return false;
     bool reads_files = o->map && mr__program_is_shared_object(o->map) &&
                        mr__program_open(o->map, PROGRAM_MAP, &map, &unused) == 0 && map.app->unit == MR_FILE;
     mr__program_close(&map);
-    buf_free(&unused);
     return !reads_files && (o->input_format == MR_IN_LINES || o->input_format == MR_IN_CSV);
 }
 
@@ -75,7 +74,7 @@ static bool has_name(const char *list)
 static bool names_columns(const struct mr_settings *s)
 {
     const struct mr_query_settings *q = s->query ? s->query : &(struct mr_query_settings){0};
-    struct buf list = {0};
+    SCOPED_BUF list = {0};
     struct slice name;
     const char *figures = q->compute;
     for (bool more = figures != NULL; more;) {
@@ -91,7 +90,6 @@ static bool names_columns(const struct mr_settings *s)
     bool found = has_name((const char *)list.p) || has_name(q->by) || has_name(s->columns);
     for (size_t i = 0; !q->by && !q->compute && i < s->extras.sort_keys_n; i++)
         found |= mr__sort_key_parse(s->extras.sort_keys[i], &(struct sort_key){0}, NULL) < 0;
-    buf_free(&list);
     return found;
 }
 
@@ -317,10 +315,9 @@ static bool is_in_doubt(struct slice output)
 {
     char *path = str_printf("%.*s_counters", (int)output.n, output.p);
     char *old = str_printf("%.*s.doubt", (int)output.n - (output.n > 0), output.p);
-    struct buf text = {0};
+    SCOPED_BUF text = {0};
     bool found = access(old, F_OK) == 0 || (file_read(path, COUNTERS_BYTES_MAX, &text) == 0 && text.n &&
                                             memmem(text.p, text.n, DOUBT_COUNTER, strlen(DOUBT_COUNTER)));
-    buf_free(&text);
     free(path);
     free(old);
     return found;
@@ -419,10 +416,9 @@ static int parse_counters(struct slice text, uint32_t job, struct counters *out)
 int mr__handoff_read_account(const char *output, uint32_t job, struct counters *out, struct buf *why)
 {
     char *counters = str_printf("%s/_counters", output), *skipped = str_printf("%s/_skipped", output);
-    struct buf text = {0};
+    SCOPED_BUF text = {0};
     int rc = file_read(counters, SIZE_MAX, &text);
     if (rc == 0) rc = parse_counters(buf_slice(&text), job, out);
-    buf_free(&text);
     if (rc == 0 && out->built_in[MR_SKIPPED]) rc = file_read(skipped, SIZE_MAX, &out->skipped);
     if (rc < 0) buf_printf(why, "cannot read the counters and skipped records in %s: %s", output, err_text(rc));
     free(counters);
