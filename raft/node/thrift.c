@@ -18,7 +18,7 @@ struct thrift {
 static uint64_t batch_ns(const struct node *n) { return n->cfg.heartbeat_ms * NS_PER_MS / 4; }
 
 /* A batch that is large for a segment would leave much of the segment's end unused. */
-static uint64_t batch_bytes(const struct node *n) { return min_u64(HELD_BYTES_MAX, n->cfg.log.segment_bytes / 8); }
+static uint64_t batch_bytes(const struct node *n) { return min_u64(HELD_BYTES_MAX, n->cfg.log.segment_bytes / 32); }
 
 static void on_timer(struct timer *timer) { node__thrift_release(timer->arg); }
 

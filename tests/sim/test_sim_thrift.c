@@ -124,7 +124,7 @@ static void a_batch_is_limited_in_entries(void **state)
 
 static void a_batch_is_limited_in_bytes(void **state)
 {
-    static char value[16 * KIB];
+    static char value[4 * KIB];
     struct scene s;
     uint64_t lag = 0;
     start(&s);
