@@ -1256,7 +1256,7 @@ static void a_slow_release_costs_no_snapshot(uint64_t seed)
     const uint64_t next = create("next");
     struct kv_op write = {.code = KV_WRITE, .ino = create("clip"), .data = slice_of(data, PAYLOAD_BYTES)};
     run((struct kv_op){.code = KV_WHEN_FULL_SET, .mode = KV_WHEN_FULL_KEEP});
-    while (ask(&w.a, write) == 0) write.off += PAYLOAD_BYTES;
+    while (ask(&w.a, write) == 0 || !lacks_space(&write)) write.off += PAYLOAD_BYTES;
     run((struct kv_op){.code = KV_WHEN_FULL_SET, .mode = KV_WHEN_FULL_DELETE});
     run(on_name(KV_UNLINK, "clip"));
     write_while_disks_hang(&w.backup, (struct kv_op){.code = KV_WRITE, .ino = next, .data = {data, sizeof data}});
