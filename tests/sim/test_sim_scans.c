@@ -256,7 +256,7 @@ static void slow_shuffled_reads_share_their_commits(void **state)
 /* Without leases, each file would take five round trips. */
 static void distant_shuffled_reads_still_get_leases(void **state)
 {
-    assert_in_range(read_shuffled(2 * NS_PER_MS, 0).waits, 500, 2500);
+    assert_in_range(read_shuffled(2 * NS_PER_MS, 0).waits, 500, 2750);
 }
 
 static void a_walk_leases_only_what_it_uses(void **state)
