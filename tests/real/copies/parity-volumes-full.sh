@@ -6,6 +6,7 @@
 . "$TOP/tests/real/lib/parity.sh"
 make_cluster --by-hand node,size=64M node,size=64M node,size=64M
 q copies -C "$C" 3
+parity off # Otherwise the new volume would turn it on, and the films would be coded while they are written.
 q volume create -C "$C" /films --parity
 fill() { expect 1 "No space left" dd if=/dev/urandom of="$M/$1" bs=256K count=1000 oflag=sync; }
 fill films/first
