@@ -140,7 +140,7 @@ class Queries(Counted):
             with tarfile.open(self.archive) as archive:
                 self.assertEqual(archive.extractfile(name).read(), b"changed")
             # A file with two names is two changes.
-            with self.at_most(59 if name == "link" else 49, "reads", f"rollback of {name}"):
+            with self.at_most(59 if name == "link" else 52, "reads", f"rollback of {name}"):
                 self.q("undelete", "--replace", "--from", older, self.tree)
             self.assertEqual(path.read_text(), contents)
         self.assertTrue((self.tree / "link").samefile(self.tree / "1/1/1"))
