@@ -130,10 +130,10 @@ chattr -ia "$M/db/data"
 until_ok 30 q undelete --replace --from db /db
 diff -r "$S/db/db" "$M/db"
 
-say "repeating an undelete completes it"
+say "an undelete that exceeds a quota leaves nothing, and succeeds with a higher one"
 q volume create /small --files 4
-expect 1 "repeat the command to complete it" q undelete --from "the good" --to /small/v /t/v
-grep -q "quorumfs volume set" <<<"$said"
+expect 1 "quota exceeded.*quorumfs volume set" q undelete --from "the good" --to /small/v /t/v
+[ -z "$(ls -A "$M/small")" ] || die "it has left $(ls -A "$M/small")"
 q volume set /small --files 0
 q undelete --from "the good" --to /small/v /t/v
 diff -r "$S/the good/t/v" "$M/small/v"
