@@ -5,10 +5,10 @@
 # shellcheck source=tests/real/lib/copies.sh
 . "$TOP/tests/real/lib/copies.sh"
 losetup --find >/dev/null 2>&1 || skip "there is no loop device"
-filesystem images 1G
-mkfs.ext4 -q images/slow 256M >/dev/null
+# An image in memory can flush almost as fast as the tmpfs of --data, so this one is on the machine's disk.
+mkfs.ext4 -q image 256M >/dev/null
 mkdir slow
-mount -o loop images/slow slow
+mount -o loop image slow
 disk 1 512M
 C=1=$(addr 1) hot=$D/n1/hot store=$WORK/slow/store
 is_in_use() { q disk list -C "1=$(addr 1)" | grep -Eq "^1 +store +ok"; }
