@@ -60,6 +60,9 @@ expect 0 '^broken$' cat "$S/.snapshots/whole/dir/table"
 [ "$(ls "$M/apps/db/.snapshots")" = before ] || die "a snapshot of the cluster has a second path"
 q snapshot delete whole
 mkdir -p "$M/new/place"
+expect 1 'busy' mv "$M/apps/db" "$M/new/place/db"
+umount "$S"
+q mount --pidfile "$WORK/s.pid" --log "$WORK/s.log" -o subdir=/apps/db,writeback "$D" "$S"
 mv "$M/apps/db" "$M/new/place/db"
 rmdir "$M/apps"
 q backup -q --snapshot before --path /new/place/db - | tar -xO dir/table | grep -qx orders
