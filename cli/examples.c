@@ -143,8 +143,10 @@ static const char *const examples[] = {
     "scrub --rate 50M",
     /* Also name the files that have lost data. */
     "scrub --list-damaged",
-    /* Let this machine run Debian's PostgreSQL, at an address that moves with it. */
-    "service add db postgresql --mountpoint /var/lib/postgresql --address 192.0.2.50/24",
+    /* Let this machine run Debian's PostgreSQL. */
+    "service add db postgresql --mountpoint /var/lib/postgresql",
+    /* Give that service an address that moves with it. */
+    "service add db postgresql --address 192.0.2.50/24",
     /* See where each service runs. */
     "service list",
     /* Move it to the machine host2. */

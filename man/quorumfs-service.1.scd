@@ -81,10 +81,16 @@ A service is a set of systemd units that run on whichever machine has their volu
 
 ; scripts/update-manual writes this section from cli/examples.c, for: service
 
-Let this machine run Debian's PostgreSQL, at an address that moves with it:
+Let this machine run Debian's PostgreSQL:
 
 ```
-quorumfs service add db postgresql --mountpoint /var/lib/postgresql --address 192.0.2.50/24
+quorumfs service add db postgresql --mountpoint /var/lib/postgresql
+```
+
+Give that service an address that moves with it:
+
+```
+quorumfs service add db postgresql --address 192.0.2.50/24
 ```
 
 See where each service runs:

@@ -19,9 +19,9 @@ enum {
     PROMISE_MS = KV_LOCK_SILENCE_S * 1000,
 };
 
-int orders_open(struct orders *o, const char *spec, uint64_t wait_ms)
+int orders_open(struct orders *o, const char *spec, uint64_t timeout_ms, uint64_t wait_ms)
 {
-    *o = (struct orders){.volumes.timeout_ms = SERVICE_CALL_MS, .wait_ms = wait_ms};
+    *o = (struct orders){.volumes.timeout_ms = timeout_ms, .wait_ms = wait_ms};
     const int code = cluster_parse("service", spec, &o->cluster);
     if (!code) cli_client_open(&o->volumes.client, &o->cluster, hold_name("service").text);
     return code;
@@ -51,7 +51,7 @@ static void rest(struct orders *o, uint64_t ms)
 
 static int call(struct orders *o, struct kv_op op, struct buf *data)
 {
-    const int status = cli_call(&o->volumes.client, &op, SERVICE_CALL_MS, NULL, data);
+    const int status = cli_call(&o->volumes.client, &op, o->volumes.timeout_ms, NULL, data);
     return status < 0 ? status : 0;
 }
 
@@ -291,7 +291,7 @@ int orders_start(struct orders *o, const char *name)
 static int make_sure_of_stop(struct orders *o)
 {
     const uint64_t volume = o->service.volume;
-    struct holds *holds = holds_new(o->volumes.client.loop, o->volumes.client.kv, SERVICE_CALL_MS);
+    struct holds *holds = holds_new(o->volumes.client.loop, o->volumes.client.kv, o->volumes.timeout_ms);
     int code = EXIT_OK;
     if (holds_take(holds, volume)) code = fail(EXIT_FAILED, "the service may still run: %s", holds_why(holds));
     const uint64_t taken_at = now_ms(o);
@@ -346,7 +346,7 @@ static int find_holder(struct orders *o, char *path, struct text_shown *name)
         *strrchr(path, '/') = '\0';
         buf_clear(&entry);
     }
-    if (!err) err = volumes_fetch_holders(&o->volumes.client, SERVICE_CALL_MS, found.volume.id, &holders);
+    if (!err) err = volumes_fetch_holders(&o->volumes.client, o->volumes.timeout_ms, found.volume.id, &holders);
     struct reader in = reader_of(buf_slice(&holders));
     const bool is_held = kv_volume_holder_next(&in, &holder) && holder.volume == found.volume.id;
     *name = text_show(is_held ? holder.mount : slice_str(""));

@@ -17,7 +17,7 @@ struct orders {
 };
 
 /* `spec` is as for cluster_parse(). Only a success must be closed. */
-int orders_open(struct orders *o, const char *spec, uint64_t wait_ms);
+int orders_open(struct orders *o, const char *spec, uint64_t timeout_ms, uint64_t wait_ms);
 void orders_close(struct orders *o);
 /* Loads the service of the volume that contains a path. It prints nothing, and returns 0 or a negative error. */
 int orders_fetch(struct orders *o, const char *path);

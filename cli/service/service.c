@@ -41,6 +41,8 @@ static const struct option_row options[] = {
      "unmount even if programs use the mount; it loses its unsaved changes and kept pages", .verbs = "suspend"},
     {"--clean-up", OPTION_ON, FIELD(cleans_up), "kill what a crashed contender has left running", .verbs = "contend"},
     {"--cover", OPTION_ON, FIELD(covers), "only protect the mount point against writes", .verbs = "contend"},
+    {"--timeout TIME", OPTION_TIME, FIELD(tie.timeout_ms), "how long to wait for the cluster (default 30s)", .min = 1,
+     .verbs = "add list start stop move"},
     OPTION_CLUSTER_ROWS(FIELD(tie.cluster), .verbs = "add list start stop move"),
     OPTION_IDENTITY,
     {0},
@@ -87,7 +89,8 @@ static int run_order(const struct service_args *args, enum verb verb, const char
 {
     struct orders orders;
     char *held = verb == MOVE && !args->tie.cluster && is_instance(name) ? orders_held_here(name) : NULL;
-    int code = orders_open(&orders, held ? strtok(held, "\n") : args->tie.cluster, args->tie.wait_ms);
+    const char *cluster = held ? strtok(held, "\n") : args->tie.cluster;
+    int code = orders_open(&orders, cluster, args->tie.timeout_ms, args->tie.wait_ms);
     free(held);
     if (code) return code;
     if (verb == LIST) code = orders_list(&orders, args->json);
@@ -100,7 +103,7 @@ static int run_order(const struct service_args *args, enum verb verb, const char
 
 int cmd_service(int argc, char **argv)
 {
-    struct service_args args = {.tie.wait_ms = DEFAULT_WAIT_MS};
+    struct service_args args = {.tie = {.timeout_ms = SERVICE_CALL_MS, .wait_ms = DEFAULT_WAIT_MS}};
     struct parsed_line parsed;
     const int code = options_parse(&command_line, argc, argv, &args, &parsed);
     if (code) return code;

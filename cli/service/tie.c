@@ -398,7 +398,8 @@ int tie_add(const struct tie_request *request)
     if (!code) code = find_units(&t);
     if (!code) code = choose_paths(&t);
     char *cluster = code || request->cluster ? NULL : setting_of(request->name, CLUSTER);
-    if (!code) code = orders_open(&t.orders, cluster ? cluster : request->cluster, request->wait_ms);
+    if (!code)
+        code = orders_open(&t.orders, cluster ? cluster : request->cluster, request->timeout_ms, request->wait_ms);
     if (!code) {
         code = add(&t);
         orders_close(&t.orders);
@@ -423,7 +424,7 @@ static void remove_file(char *path)
 static int withdraw(const char *name, const char *cluster, const char *volume)
 {
     struct orders o;
-    const int code = orders_open(&o, cluster, 0);
+    const int code = orders_open(&o, cluster, SERVICE_CALL_MS, 0);
     if (code) return code;
     int err = orders_fetch(&o, volume);
     if (!err && !o.service.is_standby) err = orders_report(&o, name, KV_MACHINE_REMOVED);

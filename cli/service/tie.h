@@ -17,7 +17,7 @@ struct tie_request {
     struct moving_addresses addresses;
     char **units;
     size_t unit_count;
-    uint64_t wait_ms;
+    uint64_t timeout_ms, wait_ms;
 };
 
 /* These print their errors and return exit codes. They can be repeated. */

@@ -196,7 +196,8 @@ class Arguments(unittest.TestCase):
         self.check_refused("-C {c} status", 2, "put options after the command")
 
     def test_every_client_words_a_timeout_in_the_same_way(self):
-        for command in "kv get k", "locks", "snapshot list", "volume list", "undelete --list f", "cert list":
+        for command in ("kv get k", "locks", "snapshot list", "volume list", "undelete --list f", "cert list",
+                        "service list", "service stop db"):
             self.check_refused(f"{command} -C unix:absent --timeout 50ms", 3, "no answer from the cluster in time")
 
     def test_a_bad_part_of_an_address_is_an_error(self):
