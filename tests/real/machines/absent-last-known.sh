@@ -80,7 +80,7 @@ say "other programs wait for the real free space, and rsync for the files of a s
 cleaning=$!
 mkdir mirror
 touch mirror/file
-expect 124 "" timeout 2 rsync -r --delete volume/ mirror/
+expect 137 "" timeout -s KILL 2 rsync -r --delete volume/ mirror/
 test -e mirror/file
 
 say "what was never known is closed, or an error"
