@@ -42,7 +42,7 @@ diff <(on home kv list --values) <(keys --values "$V/mnt/latest")
 [ "$(keys "$V/mnt/latest/" --from "$V/mnt/latest/i")" = kubernetes/pvc-OLD/data ] || die "wrong keys for --from"
 for bound in --from=z --to=.a; do expect 0 '^$' on vault kv list "$V/mnt/latest/" $bound; done
 
-say "a file that is closed and deleted between two copies stays closed, and an omitted volume lists no keys"
+say "a file that is closed and deleted between two copies stays closed, and the standby's schedule omits no volume"
 on home volume create /db --no-scheduled-snapshots
 echo good | tee home/mnt/home/ann/{secret,public} >home/mnt/db/table
 copy home vault
@@ -54,15 +54,12 @@ copy home vault
 expect 1 "Permission denied" setpriv --reuid 1234 --regid 1234 --clear-groups cat "$old/secret"
 expect 0 good setpriv --reuid 1234 --regid 1234 --clear-groups cat "$old/public"
 scheduled=$(find "$V/mnt/" -maxdepth 1 -name 'every-*' | sort | tail -1)
-for name in db renamed; do
-    for prefix in "" d db db/t; do expect 1 "omits a volume" on vault kv list "$scheduled/$prefix"; done
-    for prefix in h home/; do expect 0 notes.txt on vault kv list "$scheduled/$prefix"; done
-    expect 0 $name/table on vault kv list "$V/mnt/latest/$name/"
-    [ $name = renamed ] && break
-    on vault snapshot schedule --off
-    mv home/mnt/{db,renamed}
-    copy home vault
-done
+for prefix in "" d db db/t; do expect 0 db/table on vault kv list "$scheduled/$prefix"; done
+on vault snapshot schedule --off
+mv home/mnt/{db,renamed}
+copy home vault
+expect 0 db/table on vault kv list "$scheduled/db/"
+expect 0 renamed/table on vault kv list "$V/mnt/latest/renamed/"
 
 say "a deleted base is hidden, and its name is free"
 on home snapshot create nightly
