@@ -44,7 +44,11 @@ import json
 report = json.load(open("report"))
 assert not report["passed"] and len(report["workloads"]) == 3, report
 for workload in report["workloads"]:
-    assert {event["directory"] for event in workload["counterexample"]} == {1, 2}, workload
+    first, second = workload["counterexample"]
+    if "same state" in workload["reason"]:  # A stale write can make one process repeat its own update.
+        assert first["value"] == second["value"], workload
+    else:
+        assert {first["directory"], second["directory"]} == {1, 2}, workload
 PYTHON
 
 say "a mount that hangs is reported"
