@@ -107,12 +107,6 @@ bool data_drops_for_checkpoint(struct node_data *nd, const struct band *b, uint6
     return true;
 }
 
-/* This becomes true before a refill stops for lack of space, and before writes have to wait. */
-static bool is_short_of_space(const struct node_data *nd)
-{
-    return log_room(nd->log) < max_u64(2 * (uint64_t)nd->cfg->log.segment_bytes, nd->cfg->log.tight_bytes);
-}
-
 static void keep(struct node_data *nd, uint64_t first, uint64_t last)
 {
     struct surplus *s = &nd->surplus;
@@ -124,7 +118,7 @@ static void keep(struct node_data *nd, uint64_t first, uint64_t last)
 static void review_kept(struct node_data *nd)
 {
     struct surplus *s = &nd->surplus;
-    if (!s->kept.last || top(s) || (clock_now(nd->clock) < s->kept_at + REVIEW_NS && !is_short_of_space(nd))) return;
+    if (!s->kept.last || top(s) || (clock_now(nd->clock) < s->kept_at + REVIEW_NS && !log_is_short(nd->log))) return;
     data__surplus_review(nd, s->kept.first, s->kept.last);
     s->kept.last = 0;
 }
@@ -182,7 +176,7 @@ static bool trim_entry(struct node_data *nd, struct data_share *share, uint64_t 
 static uint64_t trim(struct node_data *nd, const struct band *b, struct index_span span, uint32_t *budget)
 {
     struct data_share share = {.data = nd, .band = *b};
-    const bool is_short = is_short_of_space(nd);
+    const bool is_short = log_is_short(nd->log);
     uint64_t index = span.first;
     for (; *budget && (index = log_next_payload(nd->log, index)) <= span.last; index++) {
         const bool is_trimmed = has_size_of_share(nd, b, index);
@@ -199,7 +193,7 @@ static bool drop_some(struct node_data *nd, struct index_span *span, uint32_t *b
 {
     struct band b;
     uint64_t last = min_u64(span->last, log_first(nd->log) - 1);
-    bool is_short = is_short_of_space(nd);
+    bool is_short = log_is_short(nd->log);
     --*budget;
     if (span->first > last || !data__band_from(nd, span->first, &b) || b.first > last) {
         nd->surplus.spans.n -= sizeof *span;

@@ -17,6 +17,7 @@
 #include <stdio.h>
 
 #include "raft/log/log_priv.h"
+#include "raft/log/space/drop.h"
 #include "raft/log/space/margin.h"
 
 #define MARGIN_NS (3 * NS_PER_S)
@@ -544,10 +545,11 @@ void raft__space_check(struct log *log)
 
 bool log_disk_full(const struct log *log) { return log->room == 0; }
 
+static uint64_t tight_room(const struct log *log) { return log->cfg.tight_bytes ? log->cfg.tight_bytes : LOG_ENTRY_MAX; }
+
 bool log_tight(const struct log *log)
 {
-    uint32_t least = log->cfg.tight_bytes ? log->cfg.tight_bytes : LOG_ENTRY_MAX;
-    return log->room < least || clock_now(log->clock) < log->tight_until;
+    return log->room < tight_room(log) || clock_now(log->clock) < log->tight_until;
 }
 
 uint64_t log_lacks(const struct log *log, uint64_t bytes, uint64_t ranges)
@@ -560,10 +562,28 @@ uint64_t log_lacks(const struct log *log, uint64_t bytes, uint64_t ranges)
     return need <= avail ? 0 : need - avail + raft__next_ckpt_lacks(log) + log_space_margin(need, log->cfg.segment_bytes);
 }
 
-uint64_t log_room(struct log *log)
+static uint64_t known_room(const struct log *log)
 {
-    if (clock_now(log->clock) >= log->space_at + SPACE_NS) raft__space_check(log); /* others may use the disk, too */
     uint64_t in_stores = raft__stores_free_bytes(log) - raft__stores_retiring(log);
     if (log->stores.crowded && !raft__stores_relieve(log)) in_stores = 0;
     return log->room == UINT64_MAX ? log->room : raft__room_without_copies(log) + in_stores / 2;
+}
+
+uint64_t log_room(struct log *log)
+{
+    if (clock_now(log->clock) >= log->space_at + SPACE_NS) raft__space_check(log); /* others may use the disk, too */
+    return known_room(log);
+}
+
+static uint64_t short_room(const struct log *log) { return max_u64(2 * (uint64_t)log->cfg.segment_bytes, tight_room(log)); }
+
+bool log_is_short(struct log *log) { return log_room(log) < short_room(log); }
+
+/* A part of the data directory is withheld as soon as the stores are full. The further segment is for the write that is
+ * under way, and for new entries. */
+bool raft__rescue_fits(const struct log *log, uint64_t bytes)
+{
+    const uint64_t yet_to_keep = log->disk_bytes / LOG_KEPT_DIVISOR - raft__data_kept_free(log);
+    const uint64_t withheld = min_u64(raft__room_without_copies(log), yet_to_keep / 2);
+    return known_room(log) >= withheld + short_room(log) + log->cfg.segment_bytes + bytes / 2;
 }

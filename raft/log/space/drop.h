@@ -20,7 +20,7 @@ uint64_t log_skip_unstored(struct log *log, uint64_t first, uint64_t last);
 bool log_on_faulty_store(const struct log *log, uint64_t index);
 /* Returns the index up to which no stored entry differs from `first` in that respect. `budget` is as for log_drop(). */
 uint64_t log_last_alike(const struct log *log, uint64_t first, uint64_t last, uint32_t *budget);
-/* For some seconds, no data moves from a failed store to the data directory, where a shortage could cost it. */
+/* For some seconds, compaction moves no data from a failed store to other disks, where a shortage could cost it. */
 void log_leave_on_faulty_stores(struct log *log);
 
 /* ---- columns; these functions concern one entry before log_first() ---- */
@@ -40,6 +40,9 @@ void log_drop_dead(struct log *log, uint64_t index);
 void log_drop_unlisted(struct log *log, uint64_t index, struct log_lister lister);
 
 /* ---- space and durability ---- */
+
+/* This becomes true before a refill stops for lack of space, and before writes have to wait. */
+bool log_is_short(struct log *log);
 
 /* Makes the log tight for a few seconds, so that it compacts all that it can. Returns whether that may free space. */
 bool log_make_room(struct log *log);

@@ -104,11 +104,18 @@ static void rank_move(struct log *log, struct seg *s)
         list_push_back(s->store ? &log->stores.draining : &log->stores.outgoing, &s->move);
 }
 
+/* A shortage drops nothing from a failed store, but it would drop the data from any other disk. */
+static bool may_rescue(const struct log *log, const struct seg *s)
+{
+    return clock_now(log->clock) >= s->store->left_until && raft__rescue_fits(log, cost_of(s));
+}
+
 static bool fits_elsewhere(const struct log *log, const struct seg *s)
 {
     if (!s->store) return raft__stores_have_room(log); /* What does not fit is compacted in place. */
-    if (!s->store->readable || raft__stores_can_take(log, cost_of(s))) return true;
-    return raft__data_has_room(log) && (s->store->trusted || clock_now(log->clock) >= s->store->left_until);
+    if (!s->store->readable) return true;
+    if (!s->store->trusted && !may_rescue(log, s)) return false;
+    return raft__stores_can_take(log, cost_of(s)) || raft__data_has_room(log);
 }
 
 bool raft__victim_moves(const struct log *log, const struct seg *s)

@@ -292,10 +292,13 @@ bool raft__stores_can_take(const struct log *log, uint64_t bytes);
 bool raft__stores_starting(const struct log *log);        /* one may be about to accept data */
 bool raft__data_has_room(const struct log *log);          /* for the data of a store */
 bool raft__data_takes_payload(const struct log *log);     /* if no store has room */
+bool raft__data_takes_fetched(const struct log *log);     /* also in a segment that is open already */
 uint64_t raft__data_kept_free(const struct log *log);     /* the bytes of its filesystem that the log must not use */
 void raft__data_limit(struct log *log, uint64_t reserve); /* after each update of log.room */
 bool raft__data_at_limit(const struct log *log);          /* it may not get another segment */
 bool raft__stores_relieve(const struct log *log);         /* data is leaving the data directory's filesystem */
+/* Returns whether so many bytes can leave a failed store without causing a shortage, in which they would be dropped. */
+bool raft__rescue_fits(const struct log *log, uint64_t bytes);
 uint64_t raft__stores_free_bytes(const struct log *log);
 void raft__usual_use_begin(struct log *log); /* A new node takes the files that it finds as usual. */
 uint64_t raft__stores_size(const struct log *log);

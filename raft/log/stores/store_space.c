@@ -228,12 +228,17 @@ static bool all_stores_work(const struct log *log)
     return !lacks_store(log);
 }
 
+bool raft__data_takes_fetched(const struct log *log)
+{
+    return raft__installing(log) || raft__data_has_room(log) || !wants_stores(log) || all_stores_work(log);
+}
+
 bool raft__data_takes_payload(const struct log *log)
 {
     bool drains = victim(log) && victim(log)->store && log->gc.moving;
     if (raft__installing(log)) return !raft__data_at_limit(log);
     if (victim(log) && !victim(log)->store) return true;
-    return raft__data_has_room(log) || (!drains && (!wants_stores(log) || all_stores_work(log)));
+    return drains ? raft__data_has_room(log) : raft__data_takes_fetched(log);
 }
 
 bool raft__stores_relieve(const struct log *log)

@@ -235,6 +235,84 @@ static void failed_disk_is_not_emptied_through_the_system_disk(uint64_t seed)
     laws_free(w);
 }
 
+static bool is_on_data_disk(const struct laws_machine *m, const struct laws_file *f, uint32_t off)
+{
+    struct laws_block b;
+    return laws_locate(m, f, off, &b) && b.disk != m->server->disk;
+}
+
+/* The system disk is more than half full, and its compaction opens new segments while the member repairs its bands. */
+static void repair_does_not_fill_the_system_disk(uint64_t seed)
+{
+    struct laws *w = begin_without_spare_member(seed);
+    struct laws_machine *m = story_machine(w, 1);
+    sim_disk_occupy(m->server->disk, 0);
+    sim_disk_capacity(m->server->disk, 64 * LAWS_SEGMENT);
+    m->small = true;
+    story_leave_free(w, 1, (28 + seed % 3) * LAWS_SEGMENT);
+    REQUIRE(w, laws_inject_lasting(w, m, FAULT_STORE_READ_ONLY));
+    bool was_there[LAWS_FILES_MAX] = {0};
+    unsigned count = 0;
+    laws_each_file(f, w) count += was_there[f->number] =
+        is_on_data_disk(m, f, 0) && is_on_data_disk(m, f, f->range.n - 1);
+    REQUIRE(w, count > w->nfiles / 2);
+    story_write(w, MIB / 2);
+    REQUIRE(w, laws_notice_failed_disk(w, m));
+    laws_sleep(w, LAWS_NOTICE_MS);
+    story_leave_free(w, 1, 4 * LAWS_SEGMENT);
+    laws_sleep(w, LAWS_NOTICE_MS);
+    laws_each_file(f, w) if (was_there[f->number]) require_intact(w, f, 2);
+    laws_free(w);
+}
+
+/* One of two data disks fails. The other has space for only a part of its data, and the system disk for none. */
+static struct laws *begin_with_small_second_disk(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "20w", 2, 3 * MIB);
+    struct laws_machine *m = story_machine(w, 1);
+    laws_sleep(w, SETTLE_MS);
+    m->small = w->may_be_full = true;
+    for (unsigned i = 0; i < m->server->stores->n; i++) {
+        struct sim_disk *disk = m->server->stores->disks[i];
+        sim_disk_capacity(disk, sim_disk_used(disk) + (16 + seed % 4) * LAWS_SEGMENT);
+    }
+    story_leave_free(w, 1, 7 * LAWS_SEGMENT);
+    laws_sleep(w, LAWS_NOTICE_MS);
+    REQUIRE(w, laws_inject_lasting(w, m, FAULT_STORE_READ_ONLY));
+    REQUIRE(w, laws_notice_failed_disk(w, m));
+    laws_sleep(w, SETTLE_MS);
+    return w;
+}
+
+static void repair_does_not_fill_the_second_disk(uint64_t seed)
+{
+    struct laws *w = begin_with_small_second_disk(seed);
+    laws_each_file(f, w) require_intact(w, f, 2);
+    laws_free(w);
+}
+
+/* Each shortage frees space on the second disk. */
+static void failed_disk_is_not_emptied_through_the_second_disk(uint64_t seed)
+{
+    struct laws *w = begin_with_small_second_disk(seed);
+    struct laws_machine *m = story_machine(w, 1);
+    bool was_there[LAWS_FILES_MAX] = {0};
+    unsigned count = 0;
+    laws_each_file(f, w)
+    {
+        const struct band b = laws_band_of(w, f);
+        count += was_there[f->number] = laws_copy_on(f, m)->on_failed_store && band_surplus_on(&b, laws_id(m));
+    }
+    REQUIRE(w, count > 0);
+    for (unsigned i = 0; i < 3; i++, laws_sleep(w, LAWS_NOTICE_MS)) {
+        story_leave_free(w, 1, 0);
+        laws_sleep(w, LAWS_NOTICE_MS);
+        story_leave_free(w, 1, 7 * LAWS_SEGMENT);
+    }
+    laws_each_file(f, w) if (was_there[f->number]) require_intact(w, f, 2);
+    laws_free(w);
+}
+
 /* ---- silent members ---- */
 
 static void silent_member_stays_for_the_only_good_copy(uint64_t seed)
@@ -688,5 +766,8 @@ const struct story drop_stories[] = {
     {STORY(failed_disk_is_not_emptied_through_the_system_disk)},
     {STORY(silent_member_stays_for_the_only_good_copy)},
     {STORY(replaced_member_stays_for_the_only_good_copy)},
+    {STORY(repair_does_not_fill_the_system_disk)},
+    {STORY(repair_does_not_fill_the_second_disk)},
+    {STORY(failed_disk_is_not_emptied_through_the_second_disk)},
     {0},
 };
