@@ -117,7 +117,8 @@ static bool was_damaged_before(struct laws *w, struct laws_file *f, uint64_t tim
 /* ---- law 1 ---- */
 
 /* A copy can begin on one store and end on another, and compaction and moves leave out a damaged block. A band
- * that changes its code despite lost data leaves gaps in the new columns or copies. */
+ * that changes its code despite lost data leaves gaps in the new columns or copies. If its coding is abandoned,
+ * a column that has arrived stays as a part of a copy. */
 static bool has_partial_copy(struct laws *w, struct laws_file *f)
 {
     const struct band band = laws_band_of(w, f);
@@ -128,6 +129,7 @@ static bool has_partial_copy(struct laws *w, struct laws_file *f)
     laws_each_machine(m, w)
     {
         if (!laws_serves(m)) continue;
+        if (band.excused.n && !band.kept_code.k && laws_copy_on(f, m)->intact) return true;
         unsigned ends = laws_locate(m, f, 0, &b) + laws_locate(m, f, f->range.n - 1, &b);
         if (ends == 1 || (ends == 2 && laws_copy_on(f, m)->state == COPY_ABSENT && was_damaged)) return true;
     }
