@@ -114,9 +114,9 @@ stop
 
 say "a process whose new file another mount has removed does not believe that it has one"
 expect 1 'Stale file handle' python3 -c 'import os, sys
-fd = os.open("a/raced", os.O_WRONLY | os.O_CREAT | os.O_EXCL)
+fd = os.open("a/raced.pid", os.O_WRONLY | os.O_CREAT | os.O_EXCL)
 os.unlink(sys.argv[1])
-os.write(fd, b"%d\n" % os.getpid())' "$M/raced"
+os.write(fd, b"%d\n" % os.getpid())' "$M/raced.pid"
 python3 -c 'import os, tempfile
 file = tempfile.NamedTemporaryFile(dir="a", buffering=0, delete=False)
 os.unlink(file.name)
