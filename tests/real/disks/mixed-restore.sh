@@ -5,10 +5,9 @@
 # shellcheck source=tests/real/lib/copies.sh
 . "$TOP/tests/real/lib/copies.sh"
 losetup --find >/dev/null 2>&1 || skip "there is no loop device"
-filesystem images 1G
-mkfs.ext4 -q images/slow 128M >/dev/null
+mkfs.ext4 -q image 128M >/dev/null # On the machine's disk, it is slow enough to get an SSD cache.
 mkdir slow
-mount -o loop images/slow slow
+mount -o loop image slow
 disk 1 256M
 C=1=$(addr 1) store=$WORK/slow/store
 store_is() { q disk list -C "$C" | grep -Eq "^1 +store +$1"; }
