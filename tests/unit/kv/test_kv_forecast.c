@@ -430,6 +430,24 @@ static void parity_for_volumes_codes_only_their_data(void **state)
     }
 }
 
+/* The reserve is for the first columns of a full cluster, so it is set aside while parity is still off. */
+static void three_full_copies_keep_a_reserve_only_for_marks(void **state)
+{
+    static const struct {
+        bool has_parity_volume;
+        uint64_t marked_bytes, reserve;
+    } rows[] = {{false, 0, 0}, {true, 0, 5 * MIB}, {false, GIB, 5 * MIB}};
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        struct forecast_input in =
+            input_of(&(struct layout){3, {40, 40, 40}, 0, {{A | B | C, 14}}}, (struct faults){0});
+        struct budget *b = &in.census.budget;
+        b->has_parity_volume = rows[i].has_parity_volume;
+        b->marked_bytes = rows[i].marked_bytes;
+        budget_derive(b);
+        EXPECT(budget_available(b), 26 * GIB - rows[i].reserve);
+    }
+}
+
 static void mixed_bands_leave_or_return_to_copies_only_if_they_fit(void **state)
 {
     static const struct {
@@ -454,6 +472,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(parity_for_volumes_codes_only_their_data),
+        cmocka_unit_test(three_full_copies_keep_a_reserve_only_for_marks),
         cmocka_unit_test(mixed_bands_leave_or_return_to_copies_only_if_they_fit),
         cmocka_unit_test(budgets_the_members),
         cmocka_unit_test(snapshots_stay_only_for_a_passing_shortage),
