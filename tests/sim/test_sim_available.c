@@ -14,6 +14,7 @@
 #include "kv/proto/repack.h"
 #include "kv/server/server.h"
 #include "kv/server/space/space.h"
+#include "kv/space/place.h"
 #include "kv/space/shortage.h"
 #include "kv/store/snapshots/named.h"
 #include "raft/log/stores/store_change.h"
@@ -698,6 +699,19 @@ static void snapshots_yield_once_a_member_is_given_up(uint64_t seed)
     give_up_a_part();
     use_all_of_df(FS_ROOT_INO);
     REQUIRE(expired() > 0);
+    end();
+}
+
+/* Here the repair takes more than the margin of df could hide. */
+static void a_repair_gets_the_space_of_snapshots_first(uint64_t seed)
+{
+    begin_layout(seed, __func__, PLAIN_DISKS, 2);
+    fill_and_sort_out();
+    fill_by(create("more"), DISK_BYTES / 10, PAYLOAD_BYTES);
+    give_up_a_part();
+    REQUIRE(df() > 0 && expired() == 0);
+    REQUIRE(kv__place_lasting(w.c->servers[sim_leader(w.c)].kv->place).debt > 2 * m.noise);
+    use_all_of_df(FS_ROOT_INO);
     end();
 }
 
@@ -1496,6 +1510,7 @@ SCENARIO(an_unplugged_disk_and_a_new_member_lower_nothing, 2)
 SCENARIO(a_disk_that_is_late_after_a_reboot_counts, 1)
 SCENARIO(writes_continue_without_a_shared_disk, 1)
 SCENARIO(snapshots_yield_once_a_member_is_given_up, 1)
+SCENARIO(a_repair_gets_the_space_of_snapshots_first, 1)
 SCENARIO(snapshots_yield_to_files_that_have_settled, 1)
 SCENARIO(a_full_cluster_repacks_an_image, 1)
 SCENARIO(deletions_end_the_shortage_of_a_member, 1)
@@ -1542,6 +1557,7 @@ int main(void)
         cmocka_unit_test(test_a_disk_that_is_late_after_a_reboot_counts),
         cmocka_unit_test(test_writes_continue_without_a_shared_disk),
         cmocka_unit_test(test_snapshots_yield_once_a_member_is_given_up),
+        cmocka_unit_test(test_a_repair_gets_the_space_of_snapshots_first),
         cmocka_unit_test(test_snapshots_yield_to_files_that_have_settled),
         cmocka_unit_test(test_a_full_cluster_repacks_an_image),
         cmocka_unit_test(test_deletions_end_the_shortage_of_a_member),
