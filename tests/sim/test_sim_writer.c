@@ -231,6 +231,35 @@ static void the_move_begins_while_no_change_is_in_flight(void **state)
     }
 }
 
+static bool has_change_in_flight(void *arg)
+{
+    struct node_status status;
+    sim_status(cluster, first, &status);
+    return status.raft.applied < status.raft.last;
+}
+
+/* During the trial, each change of the writer arrives just after another client's. The first that comes alone moves
+ * the leadership, which shows that nothing else was missing. */
+static void the_move_waits_for_the_change_of_another_client(void **state)
+{
+    struct sim_options o = options(1);
+    o.net.delay_min = o.net.delay_max = 100 * NS_PER_US;
+    begin_with(o);
+    struct client *other = writer(NO_HOST, 0), *c = writer(heir, BUSY_MS);
+    for (unsigned ms = 0; !node__handover_has_trial(cluster->servers[first].node); run(1)) assert_true(++ms < MOVE_MS);
+    for (unsigned round = 0; round < 50; round++) {
+        sim_sleep(cluster, BUSY_MS);
+        assert_false(other->waits || c->waits);
+        send_call(other);
+        assert_true(sim_wait(cluster, has_change_in_flight, NULL, BUSY_MS));
+        send_call(c);
+        assert_false(sim_wait(cluster, is_moving, NULL, 1));
+    }
+    sim_sleep(cluster, BUSY_MS);
+    send_call(c);
+    assert_true(sim_wait(cluster, is_moving, NULL, 1));
+}
+
 static void a_move_pauses_other_clients_for_a_few_milliseconds(void **state)
 {
     for (uint64_t seed = 1; seed <= 4; seed++) {
@@ -604,6 +633,7 @@ int main(void)
 #define TEST(name) cmocka_unit_test_teardown(name, end)
     const struct CMUnitTest tests[] = {
         TEST(the_move_begins_while_no_change_is_in_flight),
+        TEST(the_move_waits_for_the_change_of_another_client),
         TEST(a_move_pauses_other_clients_for_a_few_milliseconds),
         TEST(a_pin_lasts_until_it_is_removed_or_another_member_leads),
         TEST(a_slow_writer_or_a_small_majority_moves_nothing),
