@@ -154,7 +154,8 @@ int mr__types_open(struct mr_types *t, const struct format *f, struct dialect d,
 {
     int rc = parse_all(t, f, why);
     if (mr__rules(f)->types_pairs) header = (struct slice){0};
-    for (struct mr_type *type = t->v; type < t->v + t->n; type++) {
+    for (size_t i = 0; i < t->n; i++) {
+        struct mr_type *type = &t->v[i];
         type->column = mr__find_column(name_of(type), d, header);
         if (!type->column && rc == 0) rc = refuse_name(type, header, why);
     }
