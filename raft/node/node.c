@@ -509,7 +509,6 @@ static void set_defaults(struct node_config *c)
     if (!c->inflight_bytes) c->inflight_bytes = NODE_INFLIGHT_BYTES;
     if (!c->scrub.interval_s) c->scrub.interval_s = 7 * 24 * 3600;
     if (!c->scrub.rate) c->scrub.rate = 32 * MIB;
-    if (!c->log.tight_bytes) c->log.tight_bytes = LOG_ENTRY_MAX;
     if (!c->log.segment_bytes) c->log.segment_bytes = LOG_SEGMENT_DEFAULT;
     if (!c->log.spare_segments) c->log.spare_segments = 2;
     c->log.cushion_segments = c->inflight_bytes > c->log.segment_bytes ? 2 : 1;
