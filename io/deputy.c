@@ -11,6 +11,9 @@
 #include "util/fatal.h"
 #include "util/signals.h"
 
+#define TAKEOVERS_MAX  3u  /* in a row */
+#define REFUSED_OFFERS 64u /* after those */
+
 struct io__deputy {
     uv_loop_t *uv;
     bool (*serve)(void *arg);
@@ -18,6 +21,8 @@ struct io__deputy {
     int epoll;                 /* watches `stopped`, and during an errand the loop's own descriptor */
     int stopped;               /* an eventfd */
     struct io__errand *errand; /* offered in this turn, or NULL */
+    unsigned takeovers;        /* since the last errand without one */
+    unsigned refusals;         /* the offers that are yet to be refused */
     atomic_bool away;          /* One thread is on an errand, so the other has no deputy. */
     atomic_bool vacant;        /* Nobody runs the loop. Whoever clears this does. */
 };
@@ -38,9 +43,16 @@ static bool stand_by(struct io__deputy *d)
     }
 }
 
+static void note_takeover(struct io__deputy *d)
+{
+    d->takeovers = (d->takeovers + 1) % TAKEOVERS_MAX;
+    if (d->takeovers == 0) d->refusals = REFUSED_OFFERS;
+}
+
 static void take_turns(struct io__deputy *d, bool has_loop)
 {
     while (has_loop || stand_by(d)) {
+        if (!has_loop) note_takeover(d);
         has_loop = false;
         if (!d->serve(d->arg)) continue;
         check(!d->errand && eventfd_write(d->stopped, 1) == 0);
@@ -72,6 +84,10 @@ void io__deputy_run(struct io__deputy **out, uv_loop_t *uv, bool (*serve)(void *
 bool io__deputy_offer(struct io__deputy *d, struct io__errand *e)
 {
     if (!d || d->errand || atomic_load(&d->away)) return false;
+    if (d->refusals) {
+        d->refusals--;
+        return false;
+    }
     d->errand = e;
     return true;
 }
@@ -91,6 +107,7 @@ bool io__deputy_leave(struct io__deputy *d)
     pthread_sigmask(SIG_SETMASK, &all, &old);
     e->run(e);
     const bool has_loop = atomic_exchange(&d->vacant, false);
+    if (has_loop) d->takeovers = 0;
     watch(d, EPOLL_CTL_MOD, loop_fd, EPOLLONESHOT);
     atomic_store(&d->away, false);
     if (!has_loop) check(uv_async_send(e->wake) == 0);

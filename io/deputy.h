@@ -8,6 +8,8 @@
  * when its call returns. A hanging disk therefore never stops the loop. Only one of the two runs the loop at a time,
  * but the loop's code must not depend on which.
  *
+ * A takeover delays its event by a wake-up. After a few in a row, the loop therefore refuses errands for a while.
+ *
  * Gain: on three hosts, a lone commit takes 0.88 of the processor time, and 10 instead of 14 wake-ups (medians of 24
  * rounds). `bench/run shell --rows 'lone-*'` has that load. */
 #ifndef QFS_IO_DEPUTY_H

@@ -151,6 +151,29 @@ static void resume(void *unused) { check(sem_post(&resumed) == 0); }
 static void resume_by_timer(struct timer *t) { resume(NULL); }
 static void resume_by_signal(void *arg, int signum) { resume(NULL); }
 
+static atomic_bool awaits_loop;
+
+static void await_loop(void)
+{
+    awaits_loop = true;
+    check(sem_wait(&resumed) == 0);
+}
+
+static void interrupt(struct timer *t)
+{
+    if (atomic_exchange(&awaits_loop, false)) resume(NULL);
+    arm(t, interrupt, NS_PER_MS);
+}
+
+static void test_a_loop_that_is_needed_during_each_write_seldom_leaves(void **state)
+{
+    in_write = await_loop;
+    arm(&timer, interrupt, 1);
+    run(begin_writes);
+    assert_int_equal(completed, WRITES);
+    assert_in_range(errands, 4, WRITES / 20);
+}
+
 static void stop(struct disk_io *io, int64_t result)
 {
     check(result == sizeof page);
@@ -279,6 +302,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_an_idle_loop_writes_by_itself, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_busy_loop_leaves_writes_to_the_lane, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_the_threads_take_turns, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_loop_that_is_needed_during_each_write_seldom_leaves, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_timers_fire_during_a_write, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_signals_arrive_during_a_write, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_new_descriptor_is_watched_during_a_write, set_up, tear_down),
