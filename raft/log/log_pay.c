@@ -383,20 +383,11 @@ static bool segment_takes_new_data(const struct log *log)
     return raft__data_takes_fetched(log) && !(p->take.borrows && raft__payload_must_borrow(log));
 }
 
-/* A shortage would drop the copies that have left a failed store, and those that compaction is moving from there. */
-static bool endangers_rescue(const struct log *log)
-{
-    const bool moves = log->gc.victim != SEG_NONE && log->gc.moving;
-    bool has_failed_store = false;
-    for (uint32_t i = 0; i < log->stores.nknown; i++) has_failed_store |= log->stores.known[i]->readable && !log->stores.known[i]->trusted;
-    return has_failed_store && !raft__installing(log) && !raft__rescue_fits(log, moves ? raft__seg_at(log, log->gc.victim)->live : 0);
-}
-
 static void refuse_new_data(struct log *log)
 {
     struct pay *p = &log->pay;
     struct list refused;
-    if (list_empty(&p->queue) || (segment_takes_new_data(log) && !endangers_rescue(log))) return;
+    if (list_empty(&p->queue) || (segment_takes_new_data(log) && !raft__endangers_rescue(log))) return;
     list_init(&refused);
     list_for_each_safe(l, next, &p->queue) {
         const struct pay_item *it = container_of(l, struct pay_item, link);

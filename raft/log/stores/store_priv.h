@@ -299,6 +299,9 @@ bool raft__data_at_limit(const struct log *log);          /* it may not get anot
 bool raft__stores_relieve(const struct log *log);         /* data is leaving the data directory's filesystem */
 /* Returns whether so many bytes can leave a failed store without causing a shortage, in which they would be dropped. */
 bool raft__rescue_fits(const struct log *log, uint64_t bytes);
+/* Returns whether new data could cause a shortage, which would drop the copies that have left a failed store, and those
+ * that compaction is moving from there. */
+bool raft__endangers_rescue(const struct log *log);
 uint64_t raft__stores_free_bytes(const struct log *log);
 void raft__usual_use_begin(struct log *log); /* A new node takes the files that it finds as usual. */
 uint64_t raft__stores_size(const struct log *log);

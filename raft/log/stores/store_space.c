@@ -241,6 +241,19 @@ bool raft__data_takes_payload(const struct log *log)
     return drains ? raft__data_has_room(log) : raft__data_takes_fetched(log);
 }
 
+static bool has_failed_store(const struct log *log)
+{
+    for (uint32_t i = 0; i < log->stores.nknown; i++)
+        if (log->stores.known[i]->readable && !log->stores.known[i]->trusted) return true;
+    return false;
+}
+
+bool raft__endangers_rescue(const struct log *log)
+{
+    const uint64_t moving = victim(log) && log->gc.moving ? victim(log)->live : 0;
+    return has_failed_store(log) && !raft__installing(log) && !raft__rescue_fits(log, moving);
+}
+
 bool raft__stores_relieve(const struct log *log)
 {
     return !list_empty(&log->stores.outgoing) && !raft__installing(log) &&
