@@ -3,7 +3,7 @@
 # apply to this machine. It asks the installed program, and needs no other file, because the Debian package runs it before it
 # unpacks any.
 
-floor=0.13.0 # LEVEL_FLOOR of base/level.h
+floor=0.14.0 # LEVEL_FLOOR of base/level.h
 
 precedes() { [ "$1" != "$2" ] && printf '%s\n' "$1" "$2" | sort -CV; }
 

@@ -20,7 +20,8 @@ e6c40c7) release=e6c40c7ee6e57aaceb4258d2d3e2dec8a3d39b15 ;; # the first commit 
 0.11.0) release=4e7da6a20b3e45c2da71e5aadf6a71d35a7b824c ;;
 0.12.0) release=20f9c5f86cbae7d2b89cd33cd4ffa9515b804542 ;;
 0.13.0) release=9bd8a3bcbaab98a96931bec2e591d29dd7342ef8 ;;
-*) echo "build.sh: the release must be e6c40c7, or 0.1.0 to 0.13.0, not '$name'" >&2; exit 2 ;;
+0.14.0) release=3a0ffabf45c7471b3683fdeb42300872f0989ac1 ;;
+*) echo "build.sh: the release must be e6c40c7, or 0.1.0 to 0.14.0, not '$name'" >&2; exit 2 ;;
 esac
 # The runner builds the releases that the cases declare before it starts any of them.
 if [ "${QFS_DECLARED_RELEASE:-$name}" != "$name" ]; then
