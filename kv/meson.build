@@ -61,6 +61,7 @@ kv_sources = files(
   'proto/tight.c',
   'proto/txn.c',
   'proto/volume.c',
+  'proto/volume_options.c',
   'proto/wire.c',
   'server/answer.c',
   'server/batches.c',

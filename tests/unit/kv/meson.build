@@ -1,7 +1,8 @@
 kv_rig = static_library('qfs_test_kv_rig', 'fake.c', 'fake_node.c', 'world.c', dependencies: [kv_dep, cmocka])
 kv_rig_objects = kv_rig.extract_all_objects(recursive: false)
 kv_tests = {'op': [], 'dormant': [], 'last_day': [], 'lock': [], 'forecast': [], 'gateway_parse': [], 'pace': [], 'place': [], 'replicas': [],
-  'census': [], 'held': [], 'namesakes': [], 'pid_files': [], 'reach': [], 'store': [], 'client': kv_rig.extract_objects('fake.c')}
+  'census': [], 'held': [], 'namesakes': [], 'pid_files': [], 'reach': [], 'store': [], 'volume_options': [],
+  'client': kv_rig.extract_objects('fake.c')}
 foreach name : ['access', 'confine', 'defaults', 'enroll', 'entries', 'entries_model', 'feed', 'gateway', 'group', 'limits', 'machines', 'posix', 'recovery', 'server', 'snapshot', 'status', 'txn', 'usage', 'watch']
   kv_tests += {name: kv_rig_objects}
 endforeach
