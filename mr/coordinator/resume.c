@@ -262,13 +262,7 @@ static uint32_t check_pieces(struct replay *p)
 }
 
 /* Returns true if a task of the previous release may have given another result. */
-static bool has_new_rules(const struct job *j)
-{
-    const struct format *f = &j->format;
-    if (f->text.header && mr__fields_filled(mr__input_dialect(f), buf_slice(&f->table.header)) < 2) return true;
-    if (f->order.by_mapper && mr__flag_is_set(f, "numeric")) return true;
-    return mr__fold_suits(j) || f->order.keys_n || f->table.query || (strcmp(j->map, "identity") == 0 && !mr__has_cells(f));
-}
+static bool has_new_rules(const struct job *j) { return mr__has_cells(&j->format) || j->format.table.rules; }
 
 static void compare_programs(struct run *r)
 {
@@ -276,7 +270,7 @@ static void compare_programs(struct run *r)
     if (has_new_rules(&r->job) && r->valid.rules > r->valid.map) {
         r->valid.map = r->valid.rules;
         r->valid.reduce = (uint32_t)max_u64(r->valid.reduce, r->valid.map);
-        mr__say("the previous release has read rows or stored totals in another form, so its tasks run again");
+        mr__say("the previous release has read tables by other rules, so its tasks run again");
     } else if (r->valid.map == r->place.epoch) {
         mr__say("the map or combine program has changed since the job last ran, so all tasks run again");
     } else if (r->valid.reduce == r->place.epoch) {

@@ -8,7 +8,7 @@
 
 #include "base/base.h"
 
-#define MR_PROTOCOL 15 /* without a suffix, because launched.h makes a string of it */
+#define MR_PROTOCOL 16 /* without a suffix, because launched.h makes a string of it */
 
 enum mr__msg {
     MR_HELLO = 128,      /* worker: u32 MR_PROTOCOL, u32 pid, text host, text directory, text address to fetch from

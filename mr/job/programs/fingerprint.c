@@ -17,7 +17,7 @@
 #define HASHED_BYTES ((size_t)16 * MIB) /* A larger file is identified by its size and modification time. */
 #define HASHES_BYTES (2 * sizeof(uint64_t))
 #define RECORD_BYTES (HASHES_BYTES + 1)
-#define RULES        4 /* Release 0.13.0 wrote 3. */
+#define RULES        5 /* Release 0.14.0 wrote 4. */
 
 struct fingerprint {
     uint64_t hash;

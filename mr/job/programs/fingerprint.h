@@ -11,7 +11,7 @@
 /* The first epochs whose results the current programs would reproduce. */
 struct valid_epochs {
     uint32_t map, reduce;
-    uint32_t rules; /* Earlier epochs ran the previous release, whose map tasks wrote totals in another form. */
+    uint32_t rules; /* Earlier epochs ran the previous release, which read tables by other rules. */
 };
 
 /* Compares the programs with those of the first `epochs` epochs of the job directory `path`. */

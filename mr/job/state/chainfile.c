@@ -7,7 +7,7 @@
 
 /* as in jobfile.c */
 #define VERSION         6u
-#define VERSION_RESUMED 5u
+#define VERSION_RESUMED 6u
 #define VERSION_READ    2u
 
 static const char magic[8] = {'Q', 'F', 'S', 'M', 'R', 'C', 'H', 'N'};

@@ -3,8 +3,8 @@
 
 #include <jansson.h>
 #include <stdlib.h>
-#include <unistd.h>
 
+#include "mr/each/results.h"
 #include "mr/job/state/chain.h"
 #include "mr/tables/join.h"
 #include "mr/tables/account.h"
@@ -307,21 +307,7 @@ bool mr__handoff_may_pass_csv(const struct job *j)
 
 /* ---- numbers in doubt ---- */
 
-#define DOUBT_COUNTER      "table_numbers_in_doubt"
-#define COUNTERS_BYTES_MAX MIB
-
-/* A chain of 0.13.0 has a file beside the output instead of the counter. */
-static bool is_in_doubt(struct slice output)
-{
-    char *path = str_printf("%.*s_counters", (int)output.n, output.p);
-    char *old = str_printf("%.*s.doubt", (int)output.n - (output.n > 0), output.p);
-    SCOPED_BUF text = {0};
-    bool found = access(old, F_OK) == 0 || (file_read(path, COUNTERS_BYTES_MAX, &text) == 0 && text.n &&
-                                            memmem(text.p, text.n, DOUBT_COUNTER, strlen(DOUBT_COUNTER)));
-    free(path);
-    free(old);
-    return found;
-}
+#define DOUBT_COUNTER "table_numbers_in_doubt"
 
 /* The parts of one result follow each other, so its counters are read once. */
 static bool reads_doubt(const struct plan *plan)
@@ -332,7 +318,10 @@ static bool reads_doubt(const struct plan *plan)
         if (!mr__starts_with(slice_str(file->path + parent.n), slice_str("part-")) ||
             (seen.p && slice_eq(parent, seen)))
             continue;
-        if (is_in_doubt(parent)) return true;
+        char *output = mr__str(parent);
+        bool has_doubt = mr__results_counter(output, DOUBT_COUNTER, &(uint64_t){0});
+        free(output);
+        if (has_doubt) return true;
         seen = parent;
     }
     return false;

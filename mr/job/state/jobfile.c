@@ -10,7 +10,7 @@
 
 /* These versions have one layout. Each keeps the release before it from running the job by other rules. */
 #define VERSION         6u
-#define VERSION_RESUMED 5u /* the oldest that runs: 0.13.0 */
+#define VERSION_RESUMED 6u /* the oldest that runs: 0.14.0 */
 #define VERSION_READ    3u /* The outputs of older jobs are still recognized by their descriptions. */
 
 static const char magic[8] = {'Q', 'F', 'S', 'M', 'R', 'J', 'O', 'B'};

@@ -14,7 +14,7 @@ struct jobfile {
     char *rerun;                       /* see struct mr_options */
     uint32_t attempts;                 /* that a task has */
     bool replace;
-    bool is_outdated;                  /* A release before 0.13.0 started it, so it must not run. */
+    bool is_outdated;                  /* A release before 0.14.0 started it, so it must not run. */
 };
 
 void mr__jobfile_encode(struct buf *b, const struct jobfile *f);

@@ -192,11 +192,6 @@ class Tables(JobCase):
                 self.assertEqual(self.job(*TOTAL, f"--decimal-mark={mark}"), total)
             tool("rm", "-r", "in")
 
-    def test_the_mark_of_an_older_chain_keeps_numbers_in_doubt(self):
-        write("in/part-00000", "town,units\nBonn,1.200\n")
-        write("in.doubt", "")
-        self.refused("'1.200' is ambiguous", *TOTAL)
-
     def test_the_end_of_a_chain_guards_against_formulas(self):
         write("in", "town,units\n=1+1,5\n")
         first = *TOTAL, "--output-format=csv"

@@ -1,4 +1,4 @@
-"""The jobs of releases before 0.13.0 do not resume, but their finished files and manifests stay usable."""
+"""The jobs of releases before 0.14.0 do not resume, but their finished files and manifests stay usable."""
 import glob
 import os
 import unittest
@@ -6,6 +6,14 @@ import unittest
 from mr_case import JobCase, parts, tool, write
 
 CONVERT = "--", "sh", "convert", "{}", "{out}"
+RESULTS = {
+    "job": ["fig\t1", "fig\t5", "kiwi\t4", "lime\t6", "pear\t2", "plum\t3"],
+    "sales": ["Oslo\t4", "Rome\t2.5"],
+    "joined": ["a\t1.5", "b\t2"],
+    "requests": ["/a\t2\t10.5", "/b\t2\t8", "/d\t1\t20", "/e\t1\t0"] + ["/z" + "0" * 18] * 5,
+    "in-first": ["fig\t4", "pear\t2", "plum\t4"],
+    "typed": ["01.02.2024\t5"],
+}
 
 
 def unpack(release):
@@ -32,7 +40,7 @@ class OldJobs(JobCase):
     def test_cancel_removes_an_old_job(self):
         """The job is made here, because an archive does not keep the inode number that its journal has."""
         write("in", "a\n")
-        for version in 2, 3, 4:
+        for version in 2, 3, 4, 5:
             self.job("--map=false", "--reducers=0", status=1)
             [directory] = glob.glob(".out.mr-*")
             with open(f"{directory}/job", "r+b") as description:
@@ -52,16 +60,23 @@ class OldJobs(JobCase):
         self.assertEqual(tool("cat", "each/a", "each/album/b", "each/c"), b"A\nALBUM/B\nC\n")
         self.assertEqual(listing(f"{directory}/attempts"), before)
 
-    def test_the_jobs_of_release_0_13_0_resume_or_are_refused(self):
-        """The second job of `fused` ran its first one inside its map tasks."""
+    def test_the_jobs_of_release_0_13_0_are_refused(self):
         unpack("0.13.0")
-        self.assertIn("its tasks run again", self.mr("run", "--resume=sums", "--local"))
-        self.assertEqual(parts("sums"), b"a\t3\nb\t2\n")
-        [later] = glob.glob(".fused.mr-*/.stage-2.mr-*")
-        self.assertIn("another release", self.mr("run", f"--resume={later}", "--local", status=1))
+        before = listing(".")
+        for job in "sums", "fused":
+            self.assertRegex(self.mr("run", "--resume", job, "--local", status=1), "another release.*mr cancel")
+        self.assertEqual(listing("."), before)
+
+    def test_the_jobs_of_release_0_14_0_resume(self):
+        unpack("0.14.0")
+        for job, lines in RESULTS.items():
+            self.mr("run", "--resume", job, "--local")
+            self.assertEqual(sorted(line[:20] for line in parts(job).decode().splitlines()), lines, job)
+        self.mr("each", "--resume=each", "--local")
+        self.assertEqual(tool("cat", "each/a", "each/album/b", "each/c", "converted"), b"A\nALBUM/B\nC\nc\n")
 
     def test_the_manifest_of_each_release(self):
-        for release in "0.7.0", "0.8.0", "0.9.0", "0.10.0", "0.11.0":
+        for release in "0.7.0", "0.8.0", "0.9.0", "0.10.0", "0.11.0", "0.14.0":
             self.setUp()
             unpack(release)
             self.mr("each", "--update", "--delete", "--input=notes", "--local", "--output=updated", *CONVERT)

@@ -35,12 +35,12 @@ class PreviousJobs(JobCase):
         self.mr("each", "--resume=out", "--local")
         self.assertEqual(tool("cat", "out/a", "out/b", "runs"), b"abab")
 
-    def test_finished_tasks_on_tables_are_kept(self):
+    def test_tasks_on_tables_run_again(self):
         write("in", "k,v\na,1\nb,2\n")
         self.begin(*TABLE, "--map=identity", "--columns=k,v", *SECOND_FAILS)
-        self.mr("run", "--resume=out", "--local")
+        self.assertIn("its tasks run again", self.mr("run", "--resume=out", "--local"))
         self.assertEqual(sorted(parts().splitlines()), [b"a\t1", b"b\t2"])
-        self.assertEqual(tool("cat", "runs"), b"0\n1\n")
+        self.assertEqual(tool("cat", "runs"), b"0\n0\n1\n")
 
     def test_a_finished_job_of_a_chain_is_kept(self):
         write("in", "k,v\na,1\nb,2\n")
@@ -48,14 +48,14 @@ class PreviousJobs(JobCase):
         self.mr("run", "--resume=out", "--local")
         self.assertEqual(sorted(parts().splitlines()), [b"a\t1", b"b\t2"])
 
-    def test_its_sums_are_made_again(self):
+    def test_its_sums_are_kept(self):
         """The first map output is still in the working directory."""
         write("in/a", "k\t1\n" * 100)
         write("in/b", "k\t2\n")
         os.mkdir("work")
         self.fail_in_old("run", "--input=in", "--output=out", "--workers=1", "--workdir=work", "--attempts=1",
                          "--map=test $MR_TASK = 0 -o -e go && cat", "--reduce=sum")
-        self.assertIn("its tasks run again", self.mr("run", "--resume=out", "--workdir=work"))
+        self.assertNotIn("run again", self.mr("run", "--resume=out", "--workdir=work"))
         self.assertEqual(parts(), b"k\t102\n")
 
     def test_its_worker_is_refused(self):
