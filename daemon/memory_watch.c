@@ -14,8 +14,7 @@
 #define PAUSE_MS_MIN  20
 #define PAUSE_MS_MAX  2000
 #define STACK_BYTES   ((size_t)256 * KIB)
-#define SHORTAGE                                                                                                       \
-    "%s is %s, of which this node uses %s and %s is left. Give it more memory; see \"Sizing\" in INSTALL.md"
+#define SHORTAGE      "%s is %s, of which this node uses %s and %s is left. Give it more memory; see guides/planning.md"
 
 /* The node should be able to grow by a quarter, and to take a burst. */
 static uint64_t warning_level(const struct memory_bound *m)

@@ -25,7 +25,7 @@ quorumfs-backup - write and load archives
 	Archive a named snapshot. With *--since*, write only what changed after the snapshot _OLDER_.
 
 *--from-survivor* _DIR_
-	Read the data directory of a stopped node instead of a cluster; see LAST-DISK.md. Repeat the option for each
+	Read the data directory of a stopped node instead of a cluster; see guides/last-disk.md. Repeat the option for each
 	survivor. It cannot be combined with *--since*.
 
 *--store* _DIR_

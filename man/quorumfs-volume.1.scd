@@ -54,7 +54,7 @@ See VOLUMES.md. All subcommands but *list* and *export* need the role admin. *--
 
 *volume export*
 	Print all volumes with their limits, options, schedules and claims, and the quotas of users and groups, as JSON. See
-	S3.md.
+	guides/backups.md.
 
 *volume import* [*--no-limits*]
 	Read that from stdin, create the missing volumes, and apply the settings. The command can be repeated.

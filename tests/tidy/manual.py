@@ -17,7 +17,7 @@ MEASURED_PAGES = {"README.md", "PERFORMANCE.md", "BENCHMARKS.md"}
 # Released programs and example files send users to these pages and headings.
 CITED = {
     "CONTAINERS.md": [], "INSTALL.md": ["sizing"], "LIMITS.md": [], "MANUAL-SETUP.md": [], "MAPREDUCE.md": [],
-    "OPERATIONS.md": [], "SECURITY.md": ["replacing-the-ca"], "SHARING.md": [],
+    "SECURITY.md": ["replacing-the-ca"], "SHARING.md": [],
     "TROUBLESHOOTING.md": ["two-clusters", "a-forked-history"], "UPGRADING.md": [],
 }
 problems = []

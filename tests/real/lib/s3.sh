@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# s3.sh - for the recipes of docs/S3.md. Source it instead of debian-hosts.sh. Clients get a loopback endpoint and static
+# s3.sh - for the recipes that use S3. Source it instead of debian-hosts.sh. Clients get a loopback endpoint and static
 # credentials, and the machines have no route out.
 # shellcheck source=tests/real/lib/debian-hosts.sh
 . "$TOP/tests/real/lib/debian-hosts.sh"
@@ -18,6 +18,6 @@ export -f s3
 
 # serve_s3 N [DIR] starts the manual's server on that machine, for its own directory or for DIR.
 serve_s3() {
-    in_background "$1" "rclone$1" "$(manual_example S3 "Starting the server" | sed "s|/mnt/s3|${2:-&}|")"
+    in_background "$1" "rclone$1" "$(manual_example SHARING "Starting the server" | sed "s|/mnt/s3|${2:-&}|")"
     until_ok 60 on "$1" "s3 ''"
 }

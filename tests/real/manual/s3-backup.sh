@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # limit: 400
-# The nightly script of docs/S3.md puts an encrypted snapshot into a bucket, also after a failed or killed night. Its
+# The nightly script of docs/guides/backups.md puts an encrypted snapshot into a bucket, also after a failed or killed night. Its
 # recipe for restoring gives a new cluster that tree.
 # shellcheck source=tests/real/lib/s3.sh
 . "$TOP/tests/real/lib/s3.sh"
@@ -9,7 +9,7 @@ HOSTS=4
 power_on_with_package
 form_cluster --writeback
 mkdir -p provider/backups
-example() { manual_example S3 "$1" | sed "s|/root/|$WORK/|; s|https://s3.example.com|$ENDPOINT|"; }
+example() { manual_example guides/backups "$1" | sed "s|/root/|$WORK/|; s|https://s3.example.com|$ENDPOINT|"; }
 example "Backing up to a bucket" >restic.env
 example "Every night" | install /dev/stdin nightly
 export -f listing

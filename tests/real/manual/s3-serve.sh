@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # limit: 400
-# rclone serves a directory as docs/S3.md says, on machines whose main mounts use write-back. Every upload that it has
+# rclone serves a directory as docs/SHARING.md says, on machines whose main mounts use write-back. Every upload that it has
 # acknowledged survives the loss of its machine.
 # shellcheck disable=SC2016 # The scripts for `on` are expanded on the machines.
 # shellcheck source=tests/real/lib/s3.sh
@@ -9,12 +9,12 @@ installed socat
 power_on_with_package
 form_cluster --writeback
 for n in 1 2; do
-    on $n "$(manual_example S3 "Serving a directory")"
+    on $n "$(manual_example SHARING "Serving a directory")"
     serve_s3 $n
 done
 
 say "repeating the recipe leaves the directory writable, and adds no second entry"
-on 1 "$(manual_example S3 "Serving a directory")"
+on 1 "$(manual_example SHARING "Serving a directory")"
 expect 0 '^1$' on 1 "grep -c /mnt/s3 /etc/fstab"
 
 say "a request needs the secret"

@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# The recipes of docs/S3.md save a database, and bring back volumes, quotas and claims when nothing but the repository is left.
+# The recipes of docs/guides/backups.md save a database, and bring back volumes, quotas and claims when nothing but the repository is left.
 # shellcheck source=tests/real/lib/claims.sh
 . "$TOP/tests/real/lib/claims.sh"
 needs restic curl
 ln -s "$QFS" bin/quorumfs
 export QUORUMFS_CLUSTER=$D
-recipe() { manual_example S3 "$1" | sed "s|/etc/quorumfs|$D|; s|/root/|$WORK/|; s|/mnt/quorumfs|$M|; s|/mnt/nightly|$WORK/nightly|g" | sh; }
+recipe() { manual_example guides/backups "$1" | sed "s|/etc/quorumfs|$D|; s|/root/|$WORK/|; s|/mnt/quorumfs|$M|; s|/mnt/nightly|$WORK/nightly|g" | sh; }
 echo "export RESTIC_REPOSITORY=$WORK/bucket RESTIC_PASSWORD=secret RESTIC_CACHE_DIR=$WORK/cache" >restic.env
 sh -c '. ./restic.env; restic init'
 start() {
