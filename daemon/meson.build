@@ -18,10 +18,8 @@ daemon_sources = files(
   'pod/members.c',
   'pod/share.c',
   'process.c',
-  'service/addresses.c',
   'service/contend.c',
   'service/jobs.c',
-  'service/units.c',
   'standby_service.c',
   'succession.c',
   'upgrade.c',
@@ -43,6 +41,6 @@ daemon_sources = files(
   'volume/saved.c',
 )
 subdir('csi')
-daemon_deps = [csi_dep, monitor_dep, mount_dep]
+daemon_deps = [csi_dep, monitor_dep, mount_dep, service_dep]
 daemon_lib = static_library('qfs_daemon', daemon_sources, include_directories: root, dependencies: daemon_deps)
 daemon_dep = declare_dependency(link_with: daemon_lib, include_directories: root, dependencies: daemon_deps)

@@ -10,8 +10,8 @@
  * - A mount can also end before its promise, as after `umount -l`. A machine therefore reports itself as active before
  *   it starts anything, and its successor waits until that report is withdrawn or all promises have run out.
  *
- * A cluster may be unable to describe the service: its level is too low, the identity is confined, or the path is
- * wrong. The mount then waits for the volume, as its only guard. */
+ * A cluster may be unable to describe the service: the identity is confined, or the path is wrong. The mount then
+ * waits for the volume, as its only guard. */
 #ifndef QFS_KV_CONTENDER_H
 #define QFS_KV_CONTENDER_H
 

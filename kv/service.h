@@ -79,8 +79,7 @@ enum kv_service_state {
     KV_SERVICE_DOWN,
 };
 enum kv_service_state kv_service_state(const struct kv_service *service);
-/* Returns whether it should run and does not. A foreign mount that is older than the record does not count, because an
- * upgrade leaves a running service with such a mount of release 0.13.0. */
+/* Returns whether it should run and does not. */
 bool kv_service_is_missing(const struct kv_service *service);
 
 #endif

@@ -112,9 +112,6 @@ bool services_check(struct problems *list, const struct status_volume *row, unsi
         char *cause = service_explain(&service);
         PROBLEM_ADD(list, SERVICE_DOWN, .kind = "volume", .name = row->exact_path, .detail = cause);
         free(cause);
-    } else if (state == KV_SERVICE_HELD && !service.is_stopped) {
-        PROBLEM_ADD(list, SERVICE_HELD, .kind = "volume", .name = row->exact_path,
-                    .detail = words_of(service.holder_name).text);
     } else if (state == KV_SERVICE_RUNNING && kv_service_present(&service) < 2 && (members > 1 || service.count > 1)) {
         PROBLEM_ADD(list, SERVICE_ALONE, .kind = "volume", .name = row->exact_path,
                     .detail = words_of(runner->host).text);

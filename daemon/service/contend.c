@@ -9,7 +9,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "admin/client/address.h"
+#include "admin/client/cluster.h"
 #include "base/format.h"
 #include "daemon/service/jobs.h"
 #include "daemon/upkeep.h"
@@ -49,17 +49,6 @@ struct process {
 
 static const char *variable(const char *name) { return getenv(name) ? getenv(name) : ""; }
 
-bool service_resolve_point(const char *path, char out[PATH_MAX])
-{
-    char parent[PATH_MAX], resolved[PATH_MAX] = "", rest[PATH_MAX];
-    if (path[0] != '/' || !cluster_path_normalize(path, rest) || !rest[0]) return false;
-    memcpy(parent, rest, sizeof parent);
-    do *strrchr(parent, '/') = '\0';
-    while (parent[0] && !realpath(parent, resolved));
-    const bool has_parent = parent[0] && strcmp(resolved, "/") != 0;
-    return snprintf(out, PATH_MAX, "%s%s", has_parent ? resolved : "", rest + strlen(parent)) < PATH_MAX;
-}
-
 static int read_setup(struct service_setup *s, const char *name)
 {
     *s = (struct service_setup){.name = name,
@@ -68,7 +57,7 @@ static int read_setup(struct service_setup *s, const char *name)
                                 .options = variable("OPTIONS"),
                                 .runtime = variable("RUNTIME_DIRECTORY")};
     if (!s->runtime[0]) return fail(EXIT_USAGE, "only the unit %s can run this command", units_contender(name).text);
-    if (s->volume[0] != '/' || !service_resolve_point(variable("MOUNTPOINT"), s->point))
+    if (s->volume[0] != '/' || !point_resolve(variable("MOUNTPOINT"), s->point))
         return fail(EXIT_USAGE, "VOLUME and MOUNTPOINT must be absolute paths without '..'");
     if (!moving_addresses_parse(&s->addresses, variable("ADDRESSES")))
         return fail(EXIT_USAGE, "ADDRESSES must have at most %d addresses such as 192.0.2.50/24", MOVING_ADDRESSES_MAX);

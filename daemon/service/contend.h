@@ -5,14 +5,8 @@
 #ifndef QFS_DAEMON_SERVICE_CONTEND_H
 #define QFS_DAEMON_SERVICE_CONTEND_H
 
-#include <limits.h>
-#include <stdbool.h>
-
 /* Both return an exit code. The second kills whatever the first has left running, as after a crash. */
 int service_contend(const char *name);
 int service_clean_up(const char *name);
-
-/* Resolves all of an absolute path but its last name, which could wait for the cluster. The parents need not exist. */
-bool service_resolve_point(const char *path, char out[PATH_MAX]);
 
 #endif

@@ -13,7 +13,7 @@
 #include "util/file.h"
 #include "util/subprocess.h"
 
-enum { GLANCE_MS = 100, WATCH_MS = 1000, GRACE_MS = 3000, STOP_TRIES = 3, FILE_MODE = 0644, PARENT_MODE = 0755 };
+enum { GLANCE_MS = 100, WATCH_MS = 1000, GRACE_MS = 3000, STOP_TRIES = 3, FILE_MODE = 0644 };
 
 struct runtime_file runtime_file(const struct service_setup *s, const char *name)
 {
@@ -27,17 +27,6 @@ bool runtime_has(const struct service_setup *s, const char *name)
     return access(runtime_file(s, name).path, F_OK) == 0;
 }
 
-uint64_t service_machine_id(const char *name)
-{
-    char host[HOST_NAME_MAX + 1] = "", *system = file_first_line("/etc/machine-id");
-    gethostname(host, HOST_NAME_MAX);
-    char *text = str_printf("%s/%s/%s", system ? system : "", host, name);
-    const uint64_t id = hash64(0, text, strlen(text)) | 1;
-    free(text);
-    free(system);
-    return id;
-}
-
 __attribute__((format(printf, 2, 3))) static int give_cause(struct job_news *news, const char *format, ...)
 {
     va_list args;
@@ -48,16 +37,6 @@ __attribute__((format(printf, 2, 3))) static int give_cause(struct job_news *new
 }
 
 /* ---- the mount point ---- */
-
-int job_cover(const char *point)
-{
-    if (bare_point_top(point) != TOP_OTHER) return EXIT_OK;
-    int err = file_make_directories(point, PARENT_MODE, 0);
-    if (err) return fail(EXIT_USAGE, "cannot create the mount point %s: %s", point, err_text(err));
-    err = bare_point_cover(point);
-    if (err == -ENOTDIR) return fail(EXIT_USAGE, "the mount point %s must be a directory, and no link", point);
-    return err ? fail(EXIT_USAGE, "cannot protect the mount point %s: %s", point, err_text(err)) : EXIT_OK;
-}
 
 /* After a crash, the mount has no process for a moment, and calls wait for the next one. */
 static bool mount_has_ended(const struct service_setup *s)
@@ -86,19 +65,11 @@ int job_mount(const struct service_setup *s, struct job_news *news)
     return EXIT_FAILED;
 }
 
-/* A copy of the mount in another namespace, or a forgotten shell, would keep the volume, so the connection is aborted.
- * The process still commits its changes before it gives the volume up. */
-bool job_abort_mount(const char *point)
-{
-    const char *const line[] = {"umount", "--force", "--lazy", "--no-canonicalize", point, NULL};
-    return bare_point_top(point) == TOP_QUORUMFS && subprocess_run(line, NULL) == 0;
-}
-
 int job_unmount(const struct service_setup *s, struct job_news *news)
 {
     const struct runtime_file pidfile = runtime_file(s, "mount.pid");
     /* The second signal gives up on open files. */
-    const unsigned signals = runtime_has(s, "mounted") && job_abort_mount(s->point) ? 0 : 2;
+    const unsigned signals = runtime_has(s, "mounted") && point_abort_mount(s->point) ? 0 : 2;
     unlink(runtime_file(s, "mounted").path);
     for (uint64_t waited_ms = 0; pidfile_holder(pidfile.path); waited_ms += GLANCE_MS) {
         if (waited_ms % GRACE_MS == 0 && waited_ms / GRACE_MS < signals) pidfile_signal(pidfile.path, SIGTERM);
@@ -143,7 +114,7 @@ int job_guard(const struct service_setup *s, struct job_news *news)
     size_t tied;
     const int code = find_units(s, &units, &tied);
     unit_list_free(&units);
-    return code ? code : job_cover(s->point);
+    return code ? code : point_cover(s->point, true);
 }
 
 static int check_start(const struct service_setup *s, struct job_news *news)

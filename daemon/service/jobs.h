@@ -13,12 +13,10 @@
 #include <limits.h>
 #include <stdatomic.h>
 
-#include "daemon/service/addresses.h"
-#include "daemon/service/units.h"
+#include "admin/service/addresses.h"
+#include "admin/service/points.h"
+#include "admin/service/units.h"
 #include "kv/contender.h"
-
-/* `service add` keeps this file in a volume until it has copied all data there. */
-#define SERVICE_FILLING_MARK ".quorumfs-filling"
 
 struct service_setup {
     const char *name, *cluster, *volume, *options, *runtime;
@@ -56,11 +54,5 @@ struct runtime_file runtime_file(const struct service_setup *s, const char *name
 bool runtime_has(const struct service_setup *s, const char *name);
 /* Adds the units that may run. It does not block. */
 void job_load_units(const struct service_setup *s, struct unit_list *units);
-/* Mounts a filesystem there in which nothing can be created, and returns an exit code. */
-int job_cover(const char *point);
-/* Returns whether it has detached a quorumfs mount, whose process then ends by itself. */
-bool job_abort_mount(const char *point);
-/* Returns an id that differs between machines, and between the services of one machine. */
-uint64_t service_machine_id(const char *name);
 
 #endif

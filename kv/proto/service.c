@@ -108,7 +108,5 @@ enum kv_service_state kv_service_state(const struct kv_service *service)
 
 bool kv_service_is_missing(const struct kv_service *service)
 {
-    const enum kv_service_state state = kv_service_state(service);
-    if (service->is_stopped || service->is_standby) return false;
-    return state == KV_SERVICE_HELD ? service->holder > service->founder : state != KV_SERVICE_RUNNING;
+    return !service->is_stopped && !service->is_standby && kv_service_state(service) != KV_SERVICE_RUNNING;
 }

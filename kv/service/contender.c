@@ -99,7 +99,7 @@ static void on_described(struct kv_call *call, const struct kv_reply *reply)
 {
     struct contender *c = call->arg;
     const uint64_t orders = c->service.orders;
-    const bool cannot = reply->status == -EOPNOTSUPP || reply->status == -EACCES || reply->status == -ENODEV;
+    const bool cannot = reply->status == -EACCES || reply->status == -ENODEV;
     const bool was_described = is_described(c);
     c->query.is_open = false;
     if (reply->status < 0 ? !cannot : !kv_service_decode(reply->data, &(struct kv_service){0})) return;

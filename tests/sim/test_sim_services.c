@@ -628,20 +628,9 @@ static void test_foreign_mount_makes_the_service_missing(void **state)
     snprintf(stranger->mount_name, sizeof stranger->mount_name, "laptop:/mnt");
     start_mount(stranger);
     run_for(TAKEOVER_MS);
-    struct kv_service service = record();
+    const struct kv_service service = record();
     assert_int_equal(kv_service_state(&service), KV_SERVICE_HELD);
     assert_true(kv_service_is_missing(&service));
-
-    /* A record that is younger than the mount is what an upgrade leaves. */
-    kv_client_free(w.tool);
-    w.tool = connect_client(SIM_CLIENT_PROC, (struct kv_client_config){.name = "tool"});
-    for (unsigned i = 0; i < MACHINES; i++)
-        assert_int_equal(report((struct kv_service_machine){.id = i + 1, .state = KV_MACHINE_REMOVED}), 0);
-    boot(next_to(stranger));
-    run_for(3000);
-    service = record();
-    assert_int_equal(kv_service_state(&service), KV_SERVICE_HELD);
-    assert_false(kv_service_is_missing(&service));
     kill_mount(stranger);
     finish();
 }

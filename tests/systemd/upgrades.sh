@@ -23,7 +23,7 @@ for n in 1 2 3; do
     healthy $n
 done
 eventually on 1 "quorumfs status --json | grep -c '\"format_level\": \"0.14' | grep -x 3"
-eventually on 3 "quorumfs status --check; quorumfs status | grep 'service-held.*quorumfs service move'"
+eventually on 3 "quorumfs status --check"
 expect 0 "^$pid$" on 1 "systemctl show -P MainPID db"
 on 1 "quorumfs service move db"
 eventually on 3 "quorumfs service list | grep 'running on host2'; test \$(quorumfs status | grep -c service-) = 0"

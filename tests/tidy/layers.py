@@ -19,13 +19,15 @@ FOLDERS = {
     "admin/backup": "base fs kv util io admin/hold",
     "admin/client": "base raft fs kv util io mount admin/hold",
     "admin/monitor": "base raft fs kv util io admin/client",
+    "admin/service": "base raft fs kv util io admin/client admin/hold admin/monitor",
     "admin/change": "base raft kv admin/client admin/monitor",
     "admin/setup": "base raft fs kv util io mount admin/change admin/client admin/monitor",
     "admin/recover": "base raft fs kv util io admin/backup admin/client admin/setup",
     "admin/standby": "base raft fs kv util io admin/client admin/setup admin/standby/transfer",
-    "daemon": "base raft fs kv util io mount admin/client admin/hold admin/monitor",
+    "daemon": "base raft fs kv util io mount admin/client admin/hold admin/monitor admin/service",
     "cli": "base raft fs kv util io mount mount/cache mr sim daemon admin/hold "
-           "admin/verify admin/backup admin/change admin/client admin/monitor admin/setup admin/recover admin/standby",
+           "admin/verify admin/backup admin/change admin/client admin/monitor admin/setup admin/recover admin/standby "
+           "admin/service",
 }
 
 # These folders make no system calls and have no writable globals. Each is built as libqfs_NAME.a, by its last name.
@@ -38,7 +40,7 @@ PRIVATE = {
 }
 
 # These folders are collections of modules, each with a public header of its own.
-MODULES = "util daemon admin/standby admin/client admin/monitor admin/setup admin/recover"
+MODULES = "util daemon admin/standby admin/client admin/monitor admin/setup admin/recover admin/service"
 
 # Public headers other than FOLDER/FOLDER.h. mr/mr.h is installed for applications, so it cannot use our own types.
 PUBLIC = ("admin/backup/undelete/choice.h admin/backup/undelete/mounted.h admin/change/run.h base/address.h "
@@ -118,7 +120,6 @@ SUBFOLDERS = {
     "cli/lock": ".",
     "cli/mount": ".",
     "cli/mr": ".",
-    "cli/service": ". mount/mount_options.h",
     "cli/setup": ".",
     "cli/volume": ". backup/volume_history.h",
     "daemon/csi": "volume",

@@ -105,13 +105,12 @@ advises service-down 'service start'
 on 3 "umount /mnt/look"
 resolved service-down
 
-say "a mount that is older than the service is a warning"
+say "so it does one that is older than the service"
 on 3 "quorumfs volume create /early --exclusive; quorumfs mount -o exclusive $C:/early /mnt/look" >/dev/null 2>&1
 expect 0 "this machine waits for early" within_machine 1 "quorumfs service add early early"
-advises service-held 'unmount the volume'
-q status --check
+advises service-down 'service start'
 on 3 "umount /mnt/look"
-resolved service-held
+resolved service-down
 
 say "two services cannot share a mount point"
 within_machine 2 "$ADD"

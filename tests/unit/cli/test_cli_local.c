@@ -15,7 +15,7 @@
 
 #include <cmocka.h>
 
-#include "cli/service/local.h"
+#include "admin/service/local.h"
 
 #define TOP   "/mnt"
 #define POINT TOP "/srv/db"

@@ -1,9 +1,12 @@
 /* service.c - the options of `quorumfs service`. */
 #include <stdlib.h>
 
+#include "admin/service/tie.h"
 #include "admin/setup/setup.h"
+#include "base/format.h"
+#include "base/scoped.h"
+#include "cli/mount/mount_options.h"
 #include "cli/options.h"
-#include "cli/service/tie.h"
 #include "daemon/service/contend.h"
 
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.:-\\"
@@ -101,6 +104,15 @@ static int run_order(const struct service_args *args, enum verb verb, const char
     return code;
 }
 
+static int check_mount_options(const char *given)
+{
+    struct mount_config config;
+    SCOPED_TEXT list = str_printf("exclusive%s%s", given[0] ? "," : "", given);
+    mount_config_init(&config);
+    const int code = mount_config_parse(&config, list, false);
+    return code ? code : mount_config_finish(&config);
+}
+
 int cmd_service(int argc, char **argv)
 {
     struct service_args args = {.tie = {.timeout_ms = SERVICE_CALL_MS, .wait_ms = DEFAULT_WAIT_MS}};
@@ -121,6 +133,7 @@ int cmd_service(int argc, char **argv)
         return usage_error("service", "NAME may have only letters, digits and the characters _.:-, such as db");
     if (verb == REMOVE) return tie_remove(name);
     if (parsed.count < 2) return usage_error("service", "add needs at least one UNIT after the NAME");
+    if (args.tie.options && check_mount_options(args.tie.options)) return EXIT_USAGE;
     args.tie.name = name;
     args.tie.units = parsed.operands + 1;
     args.tie.unit_count = (size_t)parsed.count - 1;

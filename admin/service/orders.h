@@ -1,7 +1,7 @@
 /* orders.h - `quorumfs service list`, `start`, `stop` and `move`. Functions print their errors and return exit codes.
  */
-#ifndef QFS_CLI_SERVICE_ORDERS_H
-#define QFS_CLI_SERVICE_ORDERS_H
+#ifndef QFS_ADMIN_SERVICE_ORDERS_H
+#define QFS_ADMIN_SERVICE_ORDERS_H
 
 #include "admin/client/volumes.h"
 #include "kv/service.h"

@@ -1,20 +1,19 @@
 /* orders.c - see orders.h. */
-#include "cli/service/orders.h"
+#include "admin/service/orders.h"
 
+#include <limits.h>
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "admin/client/member_name.h"
 #include "admin/hold/hold.h"
 #include "admin/monitor/services.h"
+#include "admin/service/units.h"
 #include "base/format.h"
-#include "daemon/service/jobs.h"
 #include "util/file.h"
 #include "util/text.h"
 
 enum {
     POLL_MS = 200,
-    GRAB_MS = 1000,  /* A mount that waits for a volume takes it within this time. */
     IDLE_MS = 40000, /* This outlasts an eviction, and then the head start of a preferred machine that is dead. */
     PROMISE_MS = KV_LOCK_SILENCE_S * 1000,
 };
@@ -91,32 +90,11 @@ static int fetch_all(struct orders *o, struct buf *all)
     }
 }
 
-static int refuse_level(struct orders *o)
-{
-    struct cluster_facts *f = xcalloc(1, sizeof *f);
-    struct buf names = {0};
-    facts_ask(o->volumes.client.loop, &o->cluster, f);
-    for (unsigned i = 0; i < f->n; i++) {
-        const char *version = f->nodes[i].status.format_supported;
-        if (f->nodes[i].is_member && (!version || strverscmp(version, level_release(LEVEL_0_14)) < 0))
-            buf_printf(&names, "%s%s", names.n ? ", " : "; upgrade or start ",
-                       member_label(f, f->nodes[i].member.id).text);
-    }
-    fail(EXIT_FAILED, "this command needs release 0.14.0 on every member%s", names.n ? (const char *)names.p : "");
-    buf_free(&names);
-    facts_free(f);
-    free(f);
-    return EXIT_FAILED;
-}
-
 int orders_fail(struct orders *o, int err, const char *name)
 {
-    if (err == -EOPNOTSUPP) return refuse_level(o);
     if (err == -ETIMEDOUT) return fail(EXIT_UNREACHABLE, NO_ANSWER_TEXT);
     if (err == -ENODEV || err == -ESRCH)
-        return fail(EXIT_FAILED,
-                    "the cluster knows no service '%s'; see `quorumfs service list`. If its machines were set up with "
-                    "release 0.13.0, upgrade them, and restart their unit quorumfs-volume@",
+        return fail(EXIT_FAILED, "the cluster knows no service '%s'; see `quorumfs service list`",
                     text_show(slice_str(name)).text);
     if (err == -ENOTUNIQ)
         return fail(EXIT_FAILED, "several services have the name '%s'; give the path of the volume instead", name);
@@ -163,10 +141,8 @@ int orders_check_name(struct orders *o, const char *name)
 
 static int refuse_foreign_holder(const struct kv_service *s)
 {
-    return fail(EXIT_FAILED,
-                "the volume /%s is held by '%s', which takes no orders; if that machine runs the service with release "
-                "0.13.0, upgrade it and run `systemctl restart quorumfs-volume@%s` there, or else unmount the volume",
-                text_show(s->key).text, text_show(s->holder_name).text, text_show(s->name).text);
+    return fail(EXIT_FAILED, "the volume /%s is held by '%s', which takes no orders; unmount it there",
+                text_show(s->key).text, text_show(s->holder_name).text);
 }
 
 static int find_obedient(struct orders *o, const char *name)
@@ -318,9 +294,6 @@ int orders_stop(struct orders *o, const char *name)
         code = refresh(o, s->volume);
     }
     if (!code && s->is_stopped && (s->is_silent || kv_service_has_active(s, 0))) code = make_sure_of_stop(o);
-    /* The cluster does not know a machine that waits with release 0.13.0. */
-    if (!code) rest(o, GRAB_MS);
-    if (!code) code = refresh(o, s->volume);
     if (!code && kv_service_state(s) == KV_SERVICE_HELD) code = refuse_foreign_holder(s);
     if (!code && !s->is_stopped) code = fail(EXIT_FAILED, "somebody has started the service again");
     if (!code) printf("%s is stopped\n", text_show(s->name).text);
@@ -334,42 +307,6 @@ char *orders_held_here(const char *name)
     char *path = str_printf("/run/quorumfs-volume/%s/held", name), *held = file_read_text(path);
     free(path);
     return held;
-}
-
-static int find_holder(struct orders *o, char *path, struct text_shown *name)
-{
-    struct buf entry = {0}, holders = {0};
-    struct kv_volume found = {0};
-    struct kv_volume_holder holder;
-    int err;
-    while ((err = volumes_fetch_one(&o->volumes, path, &entry, &found)) == -ENODEV && strrchr(path, '/')) {
-        *strrchr(path, '/') = '\0';
-        buf_clear(&entry);
-    }
-    if (!err) err = volumes_fetch_holders(&o->volumes.client, o->volumes.timeout_ms, found.volume.id, &holders);
-    struct reader in = reader_of(buf_slice(&holders));
-    const bool is_held = kv_volume_holder_next(&in, &holder) && holder.volume == found.volume.id;
-    *name = text_show(is_held ? holder.mount : slice_str(""));
-    buf_free(&entry);
-    buf_free(&holders);
-    return err ? orders_fail(o, err, path) : EXIT_OK;
-}
-
-/* If the cluster cannot give this machine an order, a restart of its unit lets the others go first. */
-static int move_by_restart(struct orders *o, const char *name, char *path)
-{
-    struct text_shown former, holder = {""};
-    int code = find_holder(o, path, &former);
-    if (!code && !unit_control("restart", units_contender(name).text)) code = EXIT_FAILED;
-    for (const uint64_t began = now_ms(o); !code && !holder.text[0] && now_ms(o) < began + IDLE_MS;) {
-        rest(o, POLL_MS);
-        code = find_holder(o, path, &holder);
-    }
-    if (code) return code;
-    if (!holder.text[0] || strcmp(holder.text, former.text) == 0)
-        return fail(EXIT_FAILED, "no other machine has taken %s, so its service starts here again", path);
-    printf("%s is now held by %s, where its service is starting\n", path, holder.text);
-    return EXIT_OK;
 }
 
 /* Without a host, it prefers a machine that has not failed. */
@@ -410,17 +347,6 @@ static int move_by_order(struct orders *o, const char *host)
 
 int orders_move(struct orders *o, const char *name, const char *host)
 {
-    const int err = find(o, name);
-    const bool obeys = !err && kv_service_state(&o->service) != KV_SERVICE_HELD;
-    char *held = obeys || host || err == -ETIMEDOUT ? NULL : orders_held_here(name);
-    char *path = held ? strchr(held, '\n') : NULL;
-    int code;
-    if (path)
-        code = move_by_restart(o, name, strtok(path, "\n"));
-    else if (err)
-        code = orders_fail(o, err, name);
-    else
-        code = obeys ? move_by_order(o, host) : refuse_foreign_holder(&o->service);
-    free(held);
-    return code;
+    const int code = find_obedient(o, name);
+    return code ? code : move_by_order(o, host);
 }

@@ -1,5 +1,5 @@
 /* local.c - see local.h. */
-#include "cli/service/local.h"
+#include "admin/service/local.h"
 
 #include <fcntl.h>
 #include <stdlib.h>

@@ -1,6 +1,7 @@
 /* units.c - see units.h. */
-#include "daemon/service/units.h"
+#include "admin/service/units.h"
 
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
@@ -66,6 +67,17 @@ static struct unit_name instance(const char *name, const char *type)
 
 struct unit_name units_contender(const char *name) { return instance(name, "service"); }
 struct unit_name units_target(const char *name) { return instance(name, "target"); }
+
+uint64_t service_machine_id(const char *name)
+{
+    char host[HOST_NAME_MAX + 1] = "", *system = file_first_line("/etc/machine-id");
+    gethostname(host, HOST_NAME_MAX);
+    char *text = str_printf("%s/%s/%s", system ? system : "", host, name);
+    const uint64_t id = hash64(0, text, strlen(text)) | 1;
+    free(text);
+    free(system);
+    return id;
+}
 
 /* ---- systemctl ---- */
 

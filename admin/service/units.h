@@ -2,8 +2,8 @@
  *
  * The functions run systemctl and wait for it, so they work with any manager that it reaches, and need no library. Only
  * freezing bypasses systemd, because it must work while systemd hangs on a mount. */
-#ifndef QFS_DAEMON_SERVICE_UNITS_H
-#define QFS_DAEMON_SERVICE_UNITS_H
+#ifndef QFS_ADMIN_SERVICE_UNITS_H
+#define QFS_ADMIN_SERVICE_UNITS_H
 
 #include "base/base.h"
 
@@ -24,6 +24,9 @@ struct unit_name {
 };
 struct unit_name units_contender(const char *name);
 struct unit_name units_target(const char *name);
+
+/* Returns an id that differs between machines, and between the services of one machine. */
+uint64_t service_machine_id(const char *name);
 
 /* Runs `systemctl WORDS -- UNIT...`, and returns whether it has succeeded. The words are separated by spaces. `units`
  * may be NULL. The first function hides the messages of systemctl. */

@@ -1,5 +1,5 @@
 /* addresses.c - see addresses.h. The packets are those of RFC 5227 for IPv4, and of RFC 4861 for IPv6. */
-#include "daemon/service/addresses.h"
+#include "admin/service/addresses.h"
 
 #include <arpa/inet.h>
 #include <ifaddrs.h>

@@ -1,6 +1,6 @@
 /* addresses.h - the IP addresses that move with a service. Each goes on the interface that has its subnet. */
-#ifndef QFS_DAEMON_SERVICE_ADDRESSES_H
-#define QFS_DAEMON_SERVICE_ADDRESSES_H
+#ifndef QFS_ADMIN_SERVICE_ADDRESSES_H
+#define QFS_ADMIN_SERVICE_ADDRESSES_H
 
 #include <netinet/in.h>
 

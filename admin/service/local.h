@@ -1,6 +1,6 @@
 /* local.h - finds the ways in which the local files of a new service could change after they are copied and covered. */
-#ifndef QFS_CLI_SERVICE_LOCAL_H
-#define QFS_CLI_SERVICE_LOCAL_H
+#ifndef QFS_ADMIN_SERVICE_LOCAL_H
+#define QFS_ADMIN_SERVICE_LOCAL_H
 
 #include <fts.h>
 

@@ -1,5 +1,5 @@
 /* tie.c - see tie.h. */
-#include "cli/service/tie.h"
+#include "admin/service/tie.h"
 
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -7,11 +7,11 @@
 
 #include "admin/client/address.h"
 #include "admin/client/host/mount_table.h"
+#include "admin/service/fill.h"
+#include "admin/service/points.h"
+#include "admin/service/units.h"
 #include "base/affix.h"
 #include "base/format.h"
-#include "cli/service/fill.h"
-#include "daemon/service/contend.h"
-#include "daemon/service/jobs.h"
 #include "util/bare_point.h"
 #include "util/file.h"
 #include "util/listing.h"
@@ -172,7 +172,7 @@ static int refuse_shared_point(const struct tie *t)
         const char *start = strchr(directories.name, '@') + 1;
         char *name = str_printf("%.*s", (int)(strlen(start) - strlen(".target.wants")), start);
         char *point = setting_of(name, MOUNTPOINT), other[PATH_MAX];
-        if (strcmp(name, t->request->name) != 0 && service_resolve_point(point, other) &&
+        if (strcmp(name, t->request->name) != 0 && point_resolve(point, other) &&
             (kv_path_contains(slice_str(other), slice_str(t->point)) ||
              kv_path_contains(slice_str(t->point), slice_str(other))))
             code =
@@ -194,7 +194,7 @@ static int choose_paths(struct tie *t)
     int code = EXIT_OK;
     if (!cluster_path_normalize(volume, t->volume) || !t->volume[0])
         code = usage_error("service", "--volume needs a directory of the cluster, such as /db");
-    if (!code && (!service_resolve_point(point, t->point) || is_system_directory(t->point)))
+    if (!code && (!point_resolve(point, t->point) || is_system_directory(t->point)))
         code = usage_error("service", "--mountpoint needs a directory that only this service uses");
     free(volume);
     free(point);
@@ -375,11 +375,8 @@ static int add(struct tie *t)
     const int err = orders_fetch(&t->orders, t->volume);
     int code = err && err != -ENODEV ? orders_fail(&t->orders, err, t->request->name) : check_addresses(t);
     choose_settings(t);
-    struct fill fill = {.name = t->request->name,
-                        .cluster = t->settings[CLUSTER],
-                        .volume = t->volume,
-                        .point = t->point,
-                        .options = t->settings[OPTIONS]};
+    struct fill fill = {
+        .name = t->request->name, .cluster = t->settings[CLUSTER], .volume = t->volume, .point = t->point};
     if (!code) code = orders_check_name(&t->orders, t->request->name);
     if (!code) code = fill_prepare(&t->orders, &fill);
     if (!code) code = stop_contender(t);
@@ -428,7 +425,7 @@ static int withdraw(const char *name, const char *cluster, const char *volume)
     if (code) return code;
     int err = orders_fetch(&o, volume);
     if (!err && !o.service.is_standby) err = orders_report(&o, name, KV_MACHINE_REMOVED);
-    const int result = !err || err == -ENODEV || err == -EOPNOTSUPP ? EXIT_OK : orders_fail(&o, err, name);
+    const int result = !err || err == -ENODEV ? EXIT_OK : orders_fail(&o, err, name);
     orders_close(&o);
     return result;
 }
@@ -458,7 +455,7 @@ int tie_remove(const char *name)
     if (!code && !unit_control("disable --quiet --now", units_contender(name).text)) code = EXIT_FAILED;
     if (!code) code = withdraw(name, cluster, volume);
     if (!code) untie(name, &units);
-    if (!code && service_resolve_point(point, resolved)) bare_point_uncover(resolved);
+    if (!code && point_resolve(point, resolved)) bare_point_uncover(resolved);
     if (!code && !units_control("daemon-reload", NULL)) code = EXIT_FAILED;
     if (!code)
         notice("the volume %s is kept; the units remain stopped here, because %s lacks whatever the service has "
@@ -475,8 +472,7 @@ int tie_cover(const char *name)
 {
     char resolved[PATH_MAX];
     char *point = setting_of(name, MOUNTPOINT);
-    const int err = service_resolve_point(point, resolved) ? bare_point_cover(resolved) : -ENOENT;
+    const int code = point_resolve(point, resolved) ? point_cover(resolved, false) : EXIT_OK;
     free(point);
-    if (!err || err == -ENOENT) return EXIT_OK;
-    return fail(EXIT_FAILED, "cannot protect the mount point %s: %s", resolved, err_text(err));
+    return code;
 }

@@ -1,5 +1,5 @@
 /* fill.c - see fill.h. */
-#include "cli/service/fill.h"
+#include "admin/service/fill.h"
 
 #include <inttypes.h>
 #include <signal.h>
@@ -8,10 +8,10 @@
 #include <unistd.h>
 
 #include "admin/client/host/mount_table.h"
+#include "admin/service/local.h"
+#include "admin/service/points.h"
+#include "admin/service/units.h"
 #include "base/format.h"
-#include "cli/mount/mount_options.h"
-#include "cli/service/local.h"
-#include "daemon/service/jobs.h"
 #include "util/bare_point.h"
 #include "util/file.h"
 #include "util/listing.h"
@@ -94,7 +94,7 @@ static int copy_files(const struct fill *fill, const struct local *local, const 
 
 static bool unmount(const char *directory, const char *pidfile)
 {
-    if (mount_is_at(directory) && !job_abort_mount(directory)) return false;
+    if (bare_point_top(directory) == TOP_QUORUMFS && !point_abort_mount(directory)) return false;
     while (pidfile_holder(pidfile)) pause_ms(POLL_MS);
     return true;
 }
@@ -146,17 +146,11 @@ static uid_t local_owner(const struct fill *fill)
     return stat(fill->point, &st) == 0 ? st.st_uid : 0;
 }
 
-static int check_request(struct orders *o, const struct fill *fill)
+static int check_owner(struct orders *o, const struct fill *fill)
 {
-    struct mount_config config;
     struct fs_attr root;
-    char *options = str_printf("exclusive%s%s", fill->options[0] ? "," : "", fill->options);
-    mount_config_init(&config);
-    int code = mount_config_parse(&config, options, false);
-    if (!code) code = mount_config_finish(&config);
-    free(options);
     const uid_t owner = local_owner(fill);
-    if (code || !owner || volumes_find(&o->volumes, fill->volume, &root) || !root.uid || root.uid == owner) return code;
+    if (!owner || volumes_find(&o->volumes, fill->volume, &root) || !root.uid || root.uid == owner) return EXIT_OK;
     return fail(EXIT_FAILED,
                 "%s belongs to the user id %u, but the volume %s to %u; give the service's user the same id on every "
                 "machine",
@@ -221,7 +215,7 @@ static int claim_copy(struct orders *o, struct fill *fill)
 int fill_prepare(struct orders *o, struct fill *fill)
 {
     const struct fs_volume_settings settings = {.volume.exclusive = true};
-    int code = check_request(o, fill);
+    int code = check_owner(o, fill);
     const struct kv_service *s = &o->service;
     if (!code && s->volume && !s->is_standby &&
         volumes_find(&o->volumes, fill->volume, &(struct fs_attr){0}) == -ENOENT)
@@ -241,7 +235,7 @@ int fill_volume(const struct fill *fill)
     bare_point_uncover(fill->point);
     const int fd = open(fill->point, O_PATH | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0 && errno != ENOENT) return fail(EXIT_FAILED, "cannot open %s: %s", fill->point, err_text(-errno));
-    int code = job_cover(fill->point);
+    int code = point_cover(fill->point, true);
     const struct local local = {fd, fd < 0 ? str_printf("%s/.", fill->point)
                                            : str_printf("/proc/%d/fd/%d/.", (int)getpid(), fd)};
     /* An empty directory of a package still has the owner that the service needs. */

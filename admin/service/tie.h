@@ -5,11 +5,11 @@
  *   quorumfs-volume@NAME.service.d/add.conf         the variables of the contender
  *   quorumfs-volume@NAME.target.wants/UNIT          a link for each unit that was named
  *   UNIT.d/quorumfs-volume@NAME.target.conf         binds each of those units and their parts to the target */
-#ifndef QFS_CLI_SERVICE_TIE_H
-#define QFS_CLI_SERVICE_TIE_H
+#ifndef QFS_ADMIN_SERVICE_TIE_H
+#define QFS_ADMIN_SERVICE_TIE_H
 
-#include "cli/service/orders.h"
-#include "daemon/service/addresses.h"
+#include "admin/service/orders.h"
+#include "admin/service/addresses.h"
 
 /* The strings but the name may be NULL. */
 struct tie_request {
