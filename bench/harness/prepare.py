@@ -11,7 +11,7 @@ from pathlib import Path
 
 from .system import TOP, Failure, run
 
-BASELINE_COMMIT = "9bd8a3bc"    # release 0.13.0
+BASELINE_COMMIT = "3a0ffabf"    # release 0.14.0
 RELEASE = ("-Dbuildtype=release", "-Dtests=false")
 CLONE_NEWNET = 0x40000000
 

@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2016,SC2154 # The scripts for `on` are expanded in the containers.
-# upgrade.sh - a rolling upgrade from the archive of 0.13.0, while SQLite readers hold locks on two mounts. Both read the
+# upgrade.sh - a rolling upgrade from the archive of 0.14.0, while SQLite readers hold locks on two mounts. Both read the
 # database `shared`. Each also reads one of its own, because the other's lock would hide the loss of its lock.
 
 # ask HOST SQL passes statements to the host's reader, and waits until they have succeeded.
@@ -40,14 +40,14 @@ upgrade_host() {
 
 test_upgrade() {
     local n database joins questions=0
-    [ -d "$CACHE/archive-0.13.0" ] || die "release 0.13.0 is not in the git history; run 'git fetch --unshallow'"
+    [ -d "$CACHE/archive-0.14.0" ] || die "release 0.14.0 is not in the git history; run 'git fetch --unshallow'"
     for n in 1 2 3; do
         ROOT=debian-$((12 + n % 2)) create $n
-        cp -a "$CACHE/archive-0.13.0" "$WORK/host$n/srv/old"
+        cp -a "$CACHE/archive-0.14.0" "$WORK/host$n/srv/old"
         tar -xf "$WORK/srv/x86_64.tar.gz" -C "$WORK/host$n/srv" --strip-components=1
     done
     boot 1 2 3
-    for n in 1 2 3; do expect 0 "0.13.0 is installed" on $n old/install; done
+    for n in 1 2 3; do expect 0 "0.14.0 is installed" on $n old/install; done
     mapfile -t joins < <(on 1 "quorumfs init --http 127.0.0.1:7180" | sed -n 's/.* qfs1/quorumfs join qfs1/p')
     expect 0 mounted on 2 "${joins[0]} --http 127.0.0.1:7180 --writeback"
     expect 0 mounted on 3 "${joins[1]} --http 127.0.0.1:7180"
@@ -59,10 +59,10 @@ test_upgrade() {
     say "the locks stay through each machine's upgrade and the switch of the formats"
     for n in 1 3 2; do
         readers_exclude_writers 1000
-        expect 0 '"format_level": "0.13.0"' on 1 "quorumfs status --json"
+        expect 0 '"format_level": "0.14.0"' on 1 "quorumfs status --json"
         upgrade_host $n
     done
-    eventually on 1 "quorumfs status --json | grep -c '\"format_level\": \"0.14' | grep -x 3"
+    eventually on 1 "quorumfs status --json | grep -c '\"format_level\": \"0.15' | grep -x 3"
     readers_exclude_writers 1000
 
     say "a writer gets through once both readers have finished, and they see its rows"
@@ -77,10 +77,10 @@ test_upgrade() {
     upgrade_host 2
     readers_exclude_writers 1001
 
-    say "the commands and the installer of 0.13.0 read the new version"
+    say "the commands and the installer of 0.14.0 read the new version"
     healthy
     expect 0 " $VERSION +host2:$M\$" on 1 "old/bin/quorumfs top"
-    [ "$VERSION" = 0.13.0 ] || expect 1 --allow-downgrade on 1 old/install
+    [ "$VERSION" = 0.14.0 ] || expect 1 --allow-downgrade on 1 old/install
     for n in 1 2; do on $n "systemctl stop reader"; done
     power_off 1 2 3
 }

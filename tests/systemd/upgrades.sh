@@ -1,10 +1,10 @@
 # shellcheck shell=bash disable=SC2016,SC2154
 # upgrades.sh - the rolling and the stopped upgrade of the package. It replaces all hosts.
 
-say "an upgrade from 0.13.0 under a writer on each machine, and under a service"
+say "an upgrade from 0.14.0 under a writer on each machine, and under a service"
 for n in 1 2 3; do create $n; done
 boot 1 2 3
-for n in 1 2 3; do on $n "dpkg -i 0.13.0.deb >/dev/null"; done
+for n in 1 2 3; do on $n "dpkg -i 0.14.0.deb >/dev/null"; done
 mapfile -t joins < <(on 1 "quorumfs init" | sed -n 's/.* qfs1/quorumfs join qfs1/p')
 on 2 "${joins[0]} --writeback"
 on 3 "${joins[1]}"
@@ -22,7 +22,7 @@ for n in 1 2 3; do
     eventually on $n 'for pid in $(pgrep -x quorumfs); do test /proc/$pid/exe -ef /usr/bin/quorumfs; done'
     healthy $n
 done
-eventually on 1 "quorumfs status --json | grep -c '\"format_level\": \"0.14' | grep -x 3"
+eventually on 1 "quorumfs status --json | grep -c '\"format_level\": \"0.15' | grep -x 3"
 eventually on 3 "quorumfs status --check"
 expect 0 "^$pid$" on 1 "systemctl show -P MainPID db"
 on 1 "quorumfs service move db"
@@ -33,15 +33,15 @@ for n in 1 2 3; do on $n "systemctl is-active writer; systemctl stop writer; syn
 for n in 1 2 3; do written 1 /mnt/quorumfs/from$n; done
 power_off 1 2 3
 
-say "a running cluster of 0.12.0 is left alone, and is upgraded with all machines stopped"
+say "a running cluster of 0.13.0 is left alone, and is upgraded with all machines stopped"
 for n in 1 2; do create $n; done
 boot 1 2
-for n in 1 2; do on $n "dpkg -i 0.12.0.deb >/dev/null"; done
+for n in 1 2; do on $n "dpkg -i 0.13.0.deb >/dev/null"; done
 on 1 "quorumfs init >/dev/null; echo shared >/mnt/quorumfs/file"
 on 2 "quorumfs join $(on 1 "quorumfs token create --role read-write")"
 for n in 1 2; do
     expect 1 "nothing was changed" on $n "dpkg -i new.deb"
-    on $n "quorumfs --version | grep -F 0.12.0; grep -x shared /mnt/quorumfs/file"
+    on $n "quorumfs --version | grep -F 0.13.0; grep -x shared /mnt/quorumfs/file"
 done
 for n in 1 2; do on $n "umount -a -t quorumfs,fuse.quorumfs"; done
 on 1 "systemctl stop quorumfs"

@@ -9,7 +9,7 @@ is_member() { q member list -C "$C" | grep -q "^$1 "; }
 for id in 1 2 3; do node $id --cluster "$C" "${options[@]}" --new; done
 until_ok 60 q transfer -C "$C" 1
 q kv -C "$C" put first x
-until_ok 30 is 3 format_level 0.14.0
+until_ok 30 is 3 format_level 0.15.0
 
 say "a voter that was away lacks data, so no other voter can be removed"
 end 3

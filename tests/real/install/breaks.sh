@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # limit: 200
-# release: 0.13.0
+# release: 0.14.0
 # Before they change anything, the installers name the breaks that apply to their machine, and no others.
 # shellcheck source=tests/real/lib/net.sh
 . "$TOP/tests/real/lib/net.sh"
@@ -9,8 +9,8 @@ unset QUORUMFS_PLAINTEXT
 for directory in /usr /var/lib /var/spool; do overlay $directory; done
 rm -rf /etc/systemd/system /etc/cron* /etc/quorumfs /var/spool/cron /usr/local/{bin,sbin}
 mkdir -p /etc/systemd/system/multi-user.target.wants /etc/cron.d /usr/local/bin
-install "$("$TOP/tests/real/old/build.sh" 0.13.0)" /usr/bin/quorumfs
-git -C "$TOP" archive 9bd8a3bcbaab98a96931bec2e591d29dd7342ef8 packaging/systemd | tar -x || skip "0.13.0 is not in the git history"
+install "$("$TOP/tests/real/old/build.sh" 0.14.0)" /usr/bin/quorumfs
+git -C "$TOP" archive 3a0ffabf45c7471b3683fdeb42300872f0989ac1 packaging/systemd | tar -x || skip "0.14.0 is not in the git history"
 sed "/^#FLOOR#/r $TOP/packaging/floor.sh" "$TOP/debian/preinst" >preinst
 installer() { sh preinst upgrade; }
 # hears PATTERN... requires exactly these items, besides those that concern every member with a mount.

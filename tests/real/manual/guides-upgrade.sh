@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # limit: 400
-# release: 0.13.0
+# release: 0.14.0
 # The guide to a rolling upgrade works as written. A script stands in for apt; tests/systemd installs the real package.
 # shellcheck source=tests/real/lib/debian-hosts.sh
 . "$TOP/tests/real/lib/debian-hosts.sh"
 HOSTS=4
-power_on_with_release "$("$TOP/tests/real/old/build.sh" 0.13.0)"
+power_on_with_release "$("$TOP/tests/real/old/build.sh" 0.14.0)"
 install /dev/stdin /usr/sbin/apt <<S
 #!/bin/sh -e
 sh $WORK/preinst upgrade

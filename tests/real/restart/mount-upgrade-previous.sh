@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
 # limit: 600
-# release: 0.13.0
+# release: 0.14.0
 # writeback: yes
-# A mount of 0.13.0 is upgraded, and later crashes, under a libfuse that has lost its custom I/O in the meantime.
+# A mount of 0.14.0 is upgraded, and later crashes, under a libfuse that has lost its custom I/O in the meantime.
 # The mount of an older release is refused.
 # shellcheck disable=SC2016 # The server expands its own id.
 # shellcheck source=tests/real/lib/lib.sh
 . "$TOP/tests/real/lib/lib.sh"
-OLD=$("$TOP/tests/real/old/build.sh" 0.13.0)
+OLD=$("$TOP/tests/real/old/build.sh" 0.14.0)
 QFS=$OLD up --nodes 1
 mkdir point
 ln -s "$OLD" quorumfs
@@ -48,13 +48,13 @@ until_ok 10 rm "$M/old.pid"
 say "an older mount keeps working, and its refusal names the next step"
 ledger=$(find "/proc/$(<point.pid)/fd" -lname '/memfd:quorumfs-ledger*' -print -quit)
 python3 -c 'import os, struct, sys; os.pwrite(os.open(sys.argv[1], os.O_WRONLY), struct.pack("I", 8), 8)' "$ledger"
-expect 1 'before 0.13.0 serves it; unmount it and mount it again' q mount --upgrade point
+expect 1 'before 0.14.0 serves it; unmount it and mount it again' q mount --upgrade point
 expect 0 '^before$' cat point/file
 umount point
 mount_at "$D" point
 q mount --upgrade point
 
-say "a pid file is locked after the node's upgrade, also against the mounts and commands of 0.13.0"
+say "a pid file is locked after the node's upgrade, also against the mounts and commands of 0.14.0"
 serve() {
     sh -c 'set -C; echo $$ >"$0"; exec sleep 600' "point/$1" &
     servers+=($!)
@@ -62,7 +62,7 @@ serve() {
 }
 kill_node 1
 up --no-mount
-until_ok 30 sh -c "'$QFS' status --json -C '$D' | grep '\"format_level\": \"0.14'"
+until_ok 30 sh -c "'$QFS' status --json -C '$D' | grep '\"format_level\": \"0.15'"
 touch point/file
 serve pid
 expect 1 busy rm "$M/pid"

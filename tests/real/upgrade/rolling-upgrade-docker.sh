@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # limit: 400
-# release: 0.13.0
+# release: 0.14.0
 # Containers of Debian's Docker engine keep writing to a shared and an exclusive volume while the nodes, the mounts and the
 # plugin are upgraded from the previous release. No container restarts, and no line is lost.
 # shellcheck disable=SC2016 # The containers expand their script.
@@ -15,7 +15,7 @@ prepare_for_containers
 cd "$WORK"
 
 NEW=$QFS QFS=$WORK/quorumfs
-ln -s "$("$TOP/tests/real/old/build.sh" 0.13.0)" "$QFS"
+ln -s "$("$TOP/tests/real/old/build.sh" 0.14.0)" "$QFS"
 C=$(addr 1),$(addr 2),$(addr 3)
 members=1=$(addr 1),2=$(addr 2),3=$(addr 3)
 for n in 1 2 3; do node $n --cluster "$members" --new; done
@@ -67,7 +67,7 @@ kill "$plugin"
 wait "$plugin"
 start_plugin
 both_progress
-has_level 0.13.0
+has_level 0.14.0
 grep 'volume db: its mount hides files' plugin.log
 expect 0 "^$WORK/plugin-state/missed\+local$" docker volume inspect --format '{{.Status.local_files}}' missed
 expect 0 '^missed$' cat plugin-state/missed+local/restored
@@ -75,7 +75,7 @@ docker volume create --driver quorumfs early
 
 say "the other members follow"
 for n in 2 3; do upgrade_node $n; done
-until_ok 60 has_level 0.14.0
+until_ok 60 has_level 0.15.0
 both_progress
 expect 1 'Read-only' rm "$P/volumes/db/numbers"
 touch "$P/volumes/shared/other"

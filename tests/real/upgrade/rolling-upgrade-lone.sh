@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
 # limit: 200
-# release: 0.13.0
+# release: 0.14.0
 # Under a lone writer, a follower of the previous release takes batches from an upgraded leader, and no change is lost.
 # shellcheck source=tests/real/lib/lib.sh
 . "$TOP/tests/real/lib/lib.sh"
-OLD=$("$TOP/tests/real/old/build.sh" 0.13.0)
+OLD=$("$TOP/tests/real/old/build.sh" 0.14.0)
 C=$(addr 1),$(addr 2),$(addr 3)
 options=(--cluster "1=$(addr 1),2=$(addr 2),3=$(addr 3)")
 
@@ -15,7 +15,7 @@ write_numbers() {
 }
 has_committed() { [ "$(field 1 commit)" -ge "$1" ]; }
 progresses() { until_ok 60 has_committed $(($(field 1 commit) + 500)); }
-has_switched() { [ "$(field "$1" format_level)" = 0.14.0 ]; }
+has_switched() { [ "$(field "$1" format_level)" = 0.15.0 ]; }
 
 for i in 1 2 3; do QFS=$OLD node $i "${options[@]}" --new; done
 mkdir -p "$M"

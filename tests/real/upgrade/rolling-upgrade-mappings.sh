@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
 # limit: 600
-# release: 0.13.0
+# release: 0.14.0
 # writeback: yes
-# Two mounts of 0.13.0 write to one mapped database while they and the nodes are upgraded one at a time. One mount comes
+# Two mounts of 0.14.0 write to one mapped database while they and the nodes are upgraded one at a time. One mount comes
 # before the nodes and one after them, so both mixtures of releases occur.
 # shellcheck source=tests/real/lib/lib.sh
 . "$TOP/tests/real/lib/lib.sh"
 /usr/bin/python3 -c 'import bsddb3, tdb' || skip "python3-bsddb3 or python3-tdb is not installed"
-OLD=$("$TOP/tests/real/old/build.sh" 0.13.0)
+OLD=$("$TOP/tests/real/old/build.sh" 0.14.0)
 C=$(for n in 1 2 3; do echo "$n=$(addr $n)"; done | paste -sd,)
 cd "$WORK" || exit
 
@@ -42,7 +42,7 @@ ln -sf "$QFS" quorumfs
 upgrade_mount a
 for n in 1 2 3; do
     say "node $n is upgraded"
-    has_level $n 0.13.0
+    has_level $n 0.14.0
     q member ok-to-stop -C "$C" $n --wait "$(deadline 60)s"
     pid=$(pid_of $n)
     kill "$pid"
@@ -50,7 +50,7 @@ for n in 1 2 3; do
     node $n --cluster "$C"
     all_progress
 done
-for n in 1 2 3; do until_ok 30 has_level $n 0.14.0; done
+for n in 1 2 3; do until_ok 30 has_level $n 0.15.0; done
 all_progress
 upgrade_mount b
 touch stop

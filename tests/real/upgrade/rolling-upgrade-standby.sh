@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
 # limit: 600
-# release: 0.13.0
+# release: 0.14.0
 # A source and its standby are upgraded from the previous release in either order, whether the standby follows or the
-# source pushes. Copies arrive at each step, without a new token or a comparison. A standby runs the schedules of volumes
-# and turns parity on when all of its members are upgraded, whichever release the source has.
+# source pushes. Copies arrive at each step, without a new token or a comparison. Each standby keeps the history of a
+# volume, and its parity.
 # shellcheck source=tests/real/lib/pairs.sh
 . "$TOP/tests/real/lib/pairs.sh"
-old=$("$TOP/tests/real/old/build.sh" 0.13.0) new=$QFS
+old=$("$TOP/tests/real/old/build.sh" 0.14.0) new=$QFS
 declare -A program=([home]=$old [early]=$old [late]=$old [late2]=$old [pushed]=$old)
 on() { QFS=${program[$1]} as_host "$@" --dir "$SITES/$1"; }
 all_arrive() {
@@ -17,19 +17,13 @@ all_arrive() {
     for name in early late pushed; do
         until_ok 30 cmp home/mnt/file $name/mnt/latest/file
         for volume in db films; do cmp home/mnt/file $name/mnt/latest/$volume/file; done
-        on $name snapshot list --volume /db >history
-        if has_switched $name; then
-            grep daily- history
-            cmp home/mnt/db/first $name/mnt/latest/db/.snapshots/daily-*/first
-            expect 0 '^parity: on for volumes' on $name parity
-        else
-            refute grep daily- history
-            expect 0 '^parity: off' on $name parity
-        fi
+        expect 0 daily- on $name snapshot list --volume /db
+        cmp home/mnt/db/first $name/mnt/latest/db/.snapshots/daily-*/first
+        expect 0 '^parity: on for volumes' on $name parity
     done
     C=$SITES/late agree
 }
-has_switched() { on "$1" status --json | grep '"format_level": "0.14.0"'; }
+has_switched() { on "$1" status --json | grep '"format_level": "0.15.0"'; }
 
 for name in home pushed; do site $name init; done
 on home volume create /films --parity

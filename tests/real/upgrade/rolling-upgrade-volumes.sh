@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # limit: 600
-# release: 0.13.0
+# release: 0.14.0
 # Three members with a parity volume are upgraded from the previous release. Under a leader of either release, and beside
 # a write-back mount of the previous one, the new commands for volumes give the right result or change nothing.
 # shellcheck source=tests/real/lib/parity.sh
 . "$TOP/tests/real/lib/parity.sh"
-OLD=$("$TOP/tests/real/old/build.sh" 0.13.0)
+OLD=$("$TOP/tests/real/old/build.sh" 0.14.0)
 export QUORUMFS_CLUSTER=$C
 old() { "$OLD" "$@"; }
 has_level() { [ "$(field "$1" format_level)" = "$2" ]; }
@@ -49,30 +49,27 @@ replace_and_delete() {
     refute test -e "$M/db"
 }
 
-# The old command has given the name `both` to a snapshot of the cluster, and later to one of the volume.
-refuse_ambiguous_name() {
-    expect 1 '\.snapshots' q volume rollback /notes both
-    expect 1 '\.snapshots' q undelete --from both /notes/file --to /notes/copy
-    expect 0 '^now$' cat "$M/notes/file"
-    expect 0 '^cluster$' sh -c "'$QFS' backup -q --snapshot /.snapshots/both --path /notes - | tar -xO --warning=none --wildcards '*file'"
+# A leader of the previous release gives these answers only to a client that asks in its way.
+reads_options_and_files() {
+    local program
+    for program in q old; do
+        $program volume list /notes --json | jq --exit-status '.volumes[0].exclusive'
+        $program volume list /films --json | jq --exit-status '.volumes[0].parity'
+        expect 0 '^M \.$' $program snapshot diff before --path /notes/file
+    done
+    mkdir -p held
+    q mount -o exclusive "$C:/notes" held
+    umount held
 }
 
 for n in 1 2 3; do QFS=$OLD run_node $n --cluster "$C" --new; done
 QFS=$OLD MOUNT_OPTIONS=writeback mount_cluster "$M"
-old volume create /notes
-echo cluster >"$M/notes/file"
-old snapshot create both
-echo volume >"$M/notes/file"
-old snapshot create both --volume /notes
+old volume create /notes --exclusive
+echo before >"$M/notes/file"
+old snapshot create before
 echo now >"$M/notes/file"
 
-say "a parity volume turns parity on only after the format switch, and says so"
 upgrade 1
-for n in 1 2; do
-    until_ok 30 q transfer $n
-    expect 0 'parity is off.*parity on --volumes' q volume create /early$n --parity
-    agree
-done
 old volume create /films --parity
 old parity on --volumes --after 0s
 put_files films 8
@@ -83,21 +80,20 @@ films=8
 for n in 1 2; do
     say "node $n leads the mixed cluster"
     until_ok 30 q transfer $n
-    expect 0 'not pinned' q transfer --unpin
     replace_and_delete
-    refuse_ambiguous_name
+    reads_options_and_files
     head -c 2M /dev/urandom | tee films/more$n >"$M/films/more$n"
     sync "$M"
     films_are_coded $((films += 2))
-    has_level $n 0.13.0
+    has_level $n 0.14.0
     agree
 done
 
 say "the other members follow, and the films keep their code"
 for n in 2 3; do upgrade $n; done
-for n in 1 2 3; do until_ok 30 has_level $n 0.14.0; done
+for n in 1 2 3; do until_ok 30 has_level $n 0.15.0; done
 replace_and_delete
-refuse_ambiguous_name
+reads_options_and_files
 films_are_coded $films
 agree
 for n in 1 2 3; do

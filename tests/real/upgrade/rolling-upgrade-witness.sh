@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # limit: 400
-# release: 0.13.0
-# Two machines and a witness are upgraded from 0.13.0 while `verify` runs on an old and a current mount. The witness
+# release: 0.14.0
+# Two machines and a witness are upgraded from 0.14.0 while `verify` runs on an old and a current mount. The witness
 # is spared large writes afterwards, and its log serves a recovery.
 # shellcheck source=tests/real/lib/copies.sh
 . "$TOP/tests/real/lib/copies.sh"
-OLD=$("$TOP/tests/real/old/build.sh" 0.13.0)
+OLD=$("$TOP/tests/real/old/build.sh" 0.14.0)
 tuning=(--heartbeat 1s) # A busy test machine must not make a member look late.
 QFS=$OLD make_cluster --by-hand node node witness
 mount_cluster "$WORK/m2"
@@ -35,7 +35,7 @@ upgrade 1
 until_ok 30 q transfer -C "$C" 1
 put_text mixed
 upgrade 2
-has_switched() { [ "$(field "$1" format_level)" = 0.14.0 ]; }
+has_switched() { [ "$(field "$1" format_level)" = 0.15.0 ]; }
 for n in 1 2 3; do until_ok 30 has_switched $n; done
 put_files during 4
 touch stop

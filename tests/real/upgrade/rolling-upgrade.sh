@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # limit: 400
-# release: 0.13.0
+# release: 0.14.0
 # Nodes are upgraded from the previous release one at a time while its mount and a current mount keep writing.
 # shellcheck source=tests/real/lib/lib.sh
 . "$TOP/tests/real/lib/lib.sh"
 ELECTION=300ms # This case tests elections, so it has the default timeout.
-RELEASE=0.13.0
+RELEASE=0.14.0
 OLD=$("$TOP/tests/real/old/build.sh" "$RELEASE")
 NEW=$QFS
 C=$(addr 1),$(addr 2),$(addr 3)
@@ -80,7 +80,7 @@ kill -CONT $old_writer $new_writer
 
 say "the last upgrade switches the formats"
 restart 3 "$NEW"
-for i in 1 2 3; do until_ok 30 is $i format_level 0.14.0; done
+for i in 1 2 3; do until_ok 30 is $i format_level 0.15.0; done
 both_progress
 touch "$WORK/stop"
 wait $old_writer || die "a write through the $RELEASE mount failed"
@@ -92,7 +92,7 @@ agree
 
 say "the commands of $RELEASE keep working"
 expect 0 "^3 " "$OLD" status -C "$C"
-expect 0 '"format_level": "0.14.0"' "$OLD" status --json -C "$C"
+expect 0 '"format_level": "0.15.0"' "$OLD" status --json -C "$C"
 expect 0 "no warning" "$OLD" status --clear disk-errors -C "$C"
 
 say "the upgraded cluster takes a snapshot"

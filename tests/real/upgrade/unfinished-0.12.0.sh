@@ -24,7 +24,7 @@ expect 0 unfinished getfattr -n trusted.quorumfs.unfinished "$M/db"
 QFS=$OLD down
 
 up --nodes 1 >/dev/null
-has_switched() { q status --json | grep '"format_level": "0.14'; }
+has_switched() { q status --json | grep '"format_level": "0.15'; }
 until_ok 30 has_switched
 own other /other
 expect 1 'is unfinished: .*before the upgrade.*volume rollback' own service /db

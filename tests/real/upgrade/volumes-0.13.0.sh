@@ -7,7 +7,7 @@
 . "$TOP/tests/real/lib/volume_fixture.sh"
 tar -xJf "$TOP/tests/fixtures/volumes-0.13.0.tar.xz" -C /run
 R=/run/record
-has_switched() { q status --json | grep '"format_level": "0.14'; }
+has_switched() { q status --json | grep '"format_level": "0.15'; }
 up
 until_ok 30 has_switched
 cut -d' ' -f1 $R/listings | uniq | while read -r path; do listing "$M/$path" | sed "s|^|$path |"; done | diff $R/listings -

@@ -3,7 +3,7 @@
 # limit: 3600
 # alone: yes
 # show: yes
-# release: 0.13.0
+# release: 0.14.0
 # The Helm chart on real kubelets. PostgreSQL and a writer on each node lose nothing through the upgrades, failures and
 # operations of tests/kubernetes/steps. The steps follow docs/guides/helm.md, and stand in for the snapshot-controller.
 # `scripts/test --kubernetes` installs the programs.
@@ -28,7 +28,7 @@ try() {
     lab down
 }
 
-OLD=$("$TOP/tests/real/old/build.sh" 0.13.0)
+OLD=$("$TOP/tests/real/old/build.sh" 0.14.0)
 mkdir built
 "$TOP/tests/kubernetes/build" "$QFS" built "$OLD"
 try "n1 n2 n3" install_previous upgrade_previous absent_disk

@@ -58,10 +58,10 @@ static void test_health_rules(void **state)
         {"", "cluster cd", "other-cluster"},
         {"disk late", "", "disk-stalled"},
         {"", "shortage bytes\nshortage_level low", "disk-full"},
-        {"", "version 0.12.0\nleader 0", "node-outdated"},
+        {"", "version 0.13.0\nleader 0", "node-outdated"},
         {"link.2 down 0 0", "link.1 down 0 0", "link-down"},
-        {"link.2 down 0 0", "version 0.12.0\nleader 0\nlink.1 down 0 0", "node-outdated"},
-        {"", "version 0.13.0", NULL},
+        {"link.2 down 0 0", "version 0.13.0\nleader 0\nlink.1 down 0 0", "node-outdated"},
+        {"", "version 0.14.0", NULL},
         {"", "version 0.100.0", NULL},
         {"writes_refused 1", "", "cluster-full"},
         {"", "shortage none\nshortage_level none\nshortage_cause others", NULL},
@@ -143,7 +143,7 @@ static void test_the_chart_purges_no_claim_for_the_files_of_others(void **state)
 static void test_an_outdated_cluster_is_told_of_absent_members(void **state)
 {
     struct cluster_facts f;
-    collect((struct scenario){"version 0.13.0\nformat_level 0.8.0\nformat_supported 0.13.0", "", NULL}, &f);
+    collect((struct scenario){"version 0.14.0\nformat_level 0.8.0\nformat_supported 0.14.0", "", NULL}, &f);
     struct problems list = health_check(&f);
     assert_int_equal(list.n, 1);
     assert_int_equal(list.v[0].code, PROBLEM_CLUSTER_OUTDATED);
@@ -304,9 +304,9 @@ static void test_a_cluster_below_the_floor_is_unavailable(void **state)
 {
     expect_verdict("version 0.2.0", "", "", "unavailable", "formats of 0.2.0");
     expect_verdict("version 0.11.0\nformat_level 0.9.0\nformat_supported 0.11.0", "", "", "unavailable", "of 0.9.0");
-    expect_verdict("version 0.13.0\nformat_level 0.12.0\nformat_supported 0.13.0", "", NULL, "unavailable",
-                   "of 0.12.0");
-    expect_verdict("version 0.13.0\nformat_level 0.13.0\nformat_supported 0.13.0", "", "", "ok", NULL);
+    expect_verdict("version 0.14.0\nformat_level 0.13.0\nformat_supported 0.14.0", "", NULL, "unavailable",
+                   "of 0.13.0");
+    expect_verdict("version 0.14.0\nformat_level 0.14.0\nformat_supported 0.14.0", "", "", "ok", NULL);
 }
 
 static void test_a_member_that_lacks_data_degrades_the_cluster(void **state)
@@ -608,7 +608,7 @@ static void test_a_later_release_does_not_count_as_an_earlier_one(void **state)
     for (unsigned is_earlier = 0; is_earlier < 2; is_earlier++) {
         char text[512] = "";
         FILE *out = fmemopen(text, sizeof text, "w");
-        leader->format_level = leader->format_supported = is_earlier ? "0.13.0" : "0.100.0";
+        leader->format_level = leader->format_supported = is_earlier ? "0.14.0" : "0.100.0";
         diagnose_warnings(out, &cluster);
         fclose(out);
         assert_int_equal(strstr(text, "until every member is upgraded") != NULL, is_earlier);
