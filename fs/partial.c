@@ -18,17 +18,14 @@ static struct slice row_or_empty(const struct fs *fs, struct slice key)
 
 static struct slice name_at(const struct omap_iter *it) { return fs__key_tail(omap_iter_key(it)); }
 
-void fs_export_inode(const struct fs *fs, uint64_t ino, bool with_volume, struct buf *out)
+void fs_export_inode(const struct fs *fs, uint64_t ino, struct buf *out)
 {
     struct key k;
     struct omap_iter it;
     struct inode n;
     uint8_t field[VARINT_MAX];
     struct slice row = row_or_empty(fs, fs__key_id(&k, ROW_INODE, ino));
-    if (fs__inode_decode(row, ino, &n) == 0) {
-        if (n.changed) row.n -= (size_t)(varint_put(field, n.changed) - field);
-        if (n.volume && !with_volume) row.n -= (size_t)(varint_put(field, n.volume) - field);
-    }
+    if (fs__inode_decode(row, ino, &n) == 0 && n.changed) row.n -= (size_t)(varint_put(field, n.changed) - field);
     put_slice16(out, row);
     put_slice16(out, row_or_empty(fs, fs__key_id(&k, ROW_TARGET, ino)));
     for (bool ok = fs__seek_rows(&it, fs->map, ROW_XATTR, ino); ok; ok = fs__next_row(&it, ROW_XATTR, ino)) {

@@ -13,9 +13,8 @@ struct fs_attr;
 
 /* ---- on the complete filesystem ---- */
 
-/* Appends the attributes, symlink target and extended attributes of an existing inode. Release 0.2.0 cannot decode a
- * row `with_volume`. */
-void fs_export_inode(const struct fs *fs, uint64_t ino, bool with_volume, struct buf *out);
+/* Appends the attributes, symlink target and extended attributes of an existing inode. */
+void fs_export_inode(const struct fs *fs, uint64_t ino, struct buf *out);
 /* Appends one entry, or the fact that it is absent. */
 void fs_export_entry(const struct fs *fs, uint64_t dir, struct slice name, struct buf *out);
 /* Takes `count` inode numbers for later use as fs_ctx.ino. Returns the first one, or 0 if the counters are damaged. */

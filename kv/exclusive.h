@@ -108,19 +108,17 @@ struct kv_op kv_op_volume_release(uint64_t volume, struct buf *data);
 enum { KV_VOLUME_HOLDERS = 8 };
 
 /* Release 0.12.0 marks the root of an exclusive volume with this attribute. It becomes the volume's option when the
- * level rises, when the directory becomes a volume, or when a command of that release sets it. For the plugin of that
- * release, GETXATTR still reports it for every exclusive volume. An earlier plugin would hand out the shared mount, so
- * a VOLUME_LIST for a marked volume alone fails with QE_VERSION unless it has the flag below. */
+ * level rises, when the directory becomes a volume, or when a command sets it. GETXATTR reports it for every exclusive
+ * volume. */
 #define KV_EXCLUSIVE_XATTR FS_EXCLUSIVE_MARK
 /* A scan reports that attribute, and this one with the other FS_VOLUME_OPTIONS_0_13 in decimal, from the record. */
 #define KV_OPTIONS_XATTR "trusted.quorumfs.options"
-enum { KV_VOLUME_KNOWS_EXCLUSIVE = 16, KV_VOLUME_THIS_ONE = KV_VOLUME_ONLY_ONE | KV_VOLUME_KNOWS_EXCLUSIVE };
 
 struct kv_volume_holder {
     uint64_t volume;
     struct slice key;   /* as in struct kv_volume */
     struct slice mount; /* the name of the session, which may be dormant */
-    bool is_silent;     /* as in struct kv_volume_use; only with KV_VOLUME_NEW_OPTIONS */
+    bool is_silent;     /* as in struct kv_volume_use */
 };
 void kv_volume_holder_encode(const struct kv_volume_holder *holder, struct buf *out);
 /* Returns false at the end of the input, or with in->bad set if it is malformed. */

@@ -100,7 +100,6 @@ int backup_diff(struct backup_job *job, const char *dir, backup_diff_fn *report,
     int err = backup__path_argument(job, dir, &c.start);
     if (!err) err = backup__tree_open(job, job->since, &c.trees[0]);
     if (!err) err = backup__tree_open(job, job->snapshot, &c.trees[1]);
-    if (!err && !job->snapshot) c.trees[1].handle |= KV_SCAN_ANY_TYPE;
     c.trees[0].optional = c.trees[1].optional = true;
     if (!err) {
         err = report_changes(&c);

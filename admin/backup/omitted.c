@@ -28,9 +28,8 @@ static void add_excluded(struct search *s, uint64_t id)
 static void fetch_volumes(struct search *s)
 {
     SCOPED_BUF page = {0};
-    struct kv_op op = {.code = KV_VOLUME_LIST,
-                       .ino = s->only ? s->only - 1 : 0,
-                       .flags = KV_VOLUME_OPTIONS | (s->only ? KV_VOLUME_ONLY_ONE : 0)};
+    struct kv_op op = {
+        .code = KV_VOLUME_LIST, .ino = s->only ? s->only - 1 : 0, .flags = s->only ? KV_VOLUME_ONLY_ONE : 0};
     do {
         const int err = backup__ask(s->job, &op, NULL, &page);
         if (err) backup_fail(s->job, err, "cannot list the volumes: %s", err_text(err));

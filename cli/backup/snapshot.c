@@ -420,9 +420,6 @@ static int load_when_full(struct command *c)
 static int store_when_full(struct command *c)
 {
     int err = call(c, (struct kv_op){.code = KV_WHEN_FULL_SET, .mode = c->when_full}, NULL);
-    if (err == -EOPNOTSUPP) return fail(EXIT_FAILED, "--when-full keep-day needs 0.14.0 on all members");
-    if (!err && c->when_full == KV_WHEN_FULL_DELETE && kv_client_level(c->client.kv) < LEVEL_0_14)
-        notice("note: repeat this command once all members run 0.14.0, which keeps a day of history by default");
     return err ? catalog_failed(err, "change the schedule") : EXIT_OK;
 }
 

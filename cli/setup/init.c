@@ -119,16 +119,6 @@ int cmd_init(int argc, char **argv)
     return code;
 }
 
-/* A script may pass all that follows "join" in a command that `init` of 0.12.0 has printed as one word. */
-static void take_printed_option(char *text, struct setup_request *s)
-{
-    char *option = strstr(text, MACHINE_WRITEBACK);
-    const char *rest = option ? option + strlen(MACHINE_WRITEBACK) : NULL;
-    if (!option || rest[strspn(rest, " \r\n")]) return;
-    *option = '\0';
-    s->writeback = true;
-}
-
 static int take_token(char *operand, struct setup_request *s)
 {
     char line[TOKEN_LINE_MAX];
@@ -136,7 +126,6 @@ static int take_token(char *operand, struct setup_request *s)
     if (!text)
         return usage_error("join", "stdin holds no token; get one with `quorumfs token create` on a member, and add "
                                    "--role for a machine that only mounts");
-    take_printed_option(text, s);
     const char *fault = token_parse(text, &s->token, &s->members);
     s->has_token = true;
     return fault ? fail(EXIT_USAGE, "%s", fault) : EXIT_OK;

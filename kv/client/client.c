@@ -323,10 +323,20 @@ size_t kv_client_savings(const struct kv_client *c, const struct kv_op *op)
     return savings;
 }
 
+/* A node of 0.14.0 gives the whole answer to these two queries only if they have flags that later nodes ignore. */
+static struct kv_op for_previous_release(struct kv_op op)
+{
+    _Static_assert(LEVEL_FLOOR == LEVEL_0_14, "delete this function and KV_SCAN_FLAG_0_14");
+    if (op.code == KV_VOLUME_LIST) op.flags |= 2U | 16U | 64U;
+    if (op.code == KV_SNAPSHOT_SCAN && !(op.off & KV_SNAPSHOT_NAMED)) op.off |= KV_SCAN_FLAG_0_14;
+    return op;
+}
+
 /* The caller's bytes stay plain. */
 static void encode(struct kv__ccall *q, const struct kv_op *packed)
 {
-    kv_op_encode(packed, &q->op, NULL);
+    const struct kv_op op = for_previous_release(*packed);
+    kv_op_encode(&op, &q->op, NULL);
     q->savings = q->user->op.data.n - packed->data.n;
     if (q->savings && q->shrunk) q->shrunk(q->user, q->savings);
     kv__stage_start(q->client, q);

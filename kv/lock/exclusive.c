@@ -208,7 +208,7 @@ static void on_found(struct kv_takeover *t, const struct kv_reply *reply)
     if (reply->status < 0) return finish(t, reply->status);
     t->result.directory = reply->attr.ino;
     if (t->result.volume || fs_tag_of(reply->attr.ino)) return descend(t);
-    ask(t, (struct kv_op){.code = KV_VOLUME_LIST, .ino = reply->attr.ino - 1, .flags = KV_VOLUME_THIS_ONE}, on_listed);
+    ask(t, (struct kv_op){.code = KV_VOLUME_LIST, .ino = reply->attr.ino - 1, .flags = KV_VOLUME_ONLY_ONE}, on_listed);
 }
 
 static void descend(struct kv_takeover *t)

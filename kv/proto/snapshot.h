@@ -13,8 +13,8 @@
 
 #define KV_SNAPSHOTS_MAX       16u
 #define KV_SNAPSHOT_RANGES_MAX 512u /* in one SNAPSHOT_READ */
-/* Added to the OFF of SNAPSHOT_SCAN, it lets the scan of a pinned tree start at any object, as in a named snapshot. */
-#define KV_SCAN_ANY_TYPE (UINT64_C(1) << 62)
+/* Clients of 0.14.0 may add this to the OFF of SNAPSHOT_SCAN. Without it, a node of 0.14.0 starts at no file. */
+#define KV_SCAN_FLAG_0_14 (UINT64_C(1) << 62)
 /* A scan reports this empty attribute for a subdirectory that only puts have created (FS_SET_IMPLICIT). */
 #define KV_SNAPSHOT_IMPLICIT "trusted.quorumfs.implicit"
 /* It reports this one for the root of a volume, and never a stored one of that name. The value is the limits on bytes

@@ -106,7 +106,6 @@ enum format_level kv__op_level(const struct kv_op *op)
 {
     struct kv_txn t;
     enum format_level level = kv__op_info(kv_effect_of(op))->level;
-    if (op->code == KV_WHEN_FULL_SET && op->mode == KV_WHEN_FULL_KEEP_DAY) return LEVEL_0_14;
     if (op->code != KV_TXN || kv_txn_decode(op->data, &t)) return level;
     for (unsigned b = 0; b < 2; b++)
         for (unsigned i = 0; i < t.nsteps[b]; i++) level = level_max(level, kv__op_info(t.steps[b][i].code)->level);

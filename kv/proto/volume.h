@@ -6,13 +6,10 @@
 
 /* VOLUME_SET: the limits to change. Without any, it waits until every write-back mount obeys the current limits. */
 enum { KV_VOLUME_BYTES = 1, KV_VOLUME_FILES = 2 };
-/* VOLUME_LIST */
+/* VOLUME_LIST. Clients of 0.14.0 also set the flags 2, 16 and 64, which mean nothing. */
 enum {
     KV_VOLUME_ONLY_ONE = 1,
-    KV_VOLUME_FIRST_OPTION = 2, /* The caller can decode `no_snapshots`. */
-    KV_VOLUME_OWN = 4,          /* A confined caller gets its own volume, wherever that is now. */
-    KV_VOLUME_NEW_OPTIONS = 64, /* The caller can decode FS_VOLUME_OPTIONS_0_13. */
-    KV_VOLUME_OPTIONS = KV_VOLUME_FIRST_OPTION | KV_VOLUME_NEW_OPTIONS,
+    KV_VOLUME_OWN = 4, /* A confined caller gets its own volume, wherever that is now. */
 };
 enum { KV_VOLUME_NO_SNAPSHOTS = FS_VOLUME_NO_SNAPSHOTS }; /* VOLUME_CREATE_WITH takes all FS_VOLUME_OPTIONS. */
 

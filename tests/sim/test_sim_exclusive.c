@@ -672,7 +672,7 @@ static void test_the_attribute_sets_the_option(void **state)
     assert_int_equal(tool((struct kv_op){.code = KV_SETXATTR, .ino = w.volume, .name = name}), 0);
     assert_int_equal(tool((struct kv_op){.code = KV_REMOVEXATTR, .ino = w.volume, .name = name}), 0);
     assert_int_equal(tool(ask), 0);
-    assert_int_equal(tool((struct kv_op){.code = KV_VOLUME_LIST, .flags = KV_VOLUME_FIRST_OPTION}), 0);
+    assert_int_equal(tool((struct kv_op){.code = KV_VOLUME_LIST}), 0);
     assert_int_equal(load_u64(w.data.p), w.volume);
     check_file_and_stop();
 }

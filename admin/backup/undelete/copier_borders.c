@@ -27,7 +27,7 @@ struct backup__sides backup__copier_first_sides(struct backup__copier *c)
     if (c->clones) return (struct backup__sides){0};
     const struct fs_volume around = backup__place_of(c->job, buf_slice(&c->to)).around.volume;
     c->parity_volumes = around.id ? NULL : omap_new();
-    if (c->parity_volumes) backup__each_volume(c->job, KV_VOLUME_OPTIONS, add_if_parity, c->parity_volumes);
+    if (c->parity_volumes) backup__each_volume(c->job, add_if_parity, c->parity_volumes);
     return (struct backup__sides){was_in_parity_volume(c), around.parity};
 }
 

@@ -261,7 +261,6 @@ int backup__plan_make(struct backup__plan *plan, struct backup_job *job, const s
     p.tags[1] = present ? fs_snapshot_tag(present->id) : 0;
     trees[0] = backup__tree_followed(job, job->snapshot);
     int err = backup__tree_open(job, present, &trees[1]);
-    if (!present) trees[1].handle |= KV_SCAN_ANY_TYPE;
     trees[1].optional = true;
     if (!err && !whole) select_changes(&p, trees);
     plan->tree = trees[0];

@@ -70,9 +70,7 @@ static int send_last_rights(struct transfer *t, uint64_t from)
                                   .until = FS_POSITION_END};
     struct fs_record record;
     int got = 0, err = 0;
-    if (level_min(kv_client_level(t->link->source->client), kv_client_level(t->link->standby->client)) < LEVEL_0_14 ||
-        fs_position_before(&pages.at, &state->cursor))
-        return 0;
+    if (fs_position_before(&pages.at, &state->cursor)) return 0;
     while (!err && (got = standby__next_record(&pages, &record)) > 0) err = standby__pipeline_add(t->pipeline, &record);
     standby__pages_free(&pages);
     return err ? err : standby__site_failed(t->link, t->link->source, got);

@@ -382,7 +382,6 @@ bool kv__lease_exec(struct kv__store *st, const struct kv_op *op, uint64_t index
     }
     kv__holder_save(st->map, &r.holder);
     count_exclusive(st, exclusive, &r.holder);
-    st->leases.volumes = r.holder.volumes;
     if (reply->status >= 0) st->leases.op = op;
     return true;
 }

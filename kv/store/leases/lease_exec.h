@@ -14,7 +14,6 @@ struct kv__lease_state {
     uint64_t exclusive; /* those leases */
     /* Set while the outcome of a holder's successful change is reported for the first time. */
     const struct kv_op *op;
-    bool volumes;       /* of that holder */
     struct buf touched; /* struct kv__touched: the inodes that it granted or changed */
 };
 

@@ -44,7 +44,7 @@ void kv__lease_images(const struct kv__store *st, struct buf *out)
         if (has_rows && !kv__cacheable(st, image.ino, &attr)) {
             image.kind = KV_IMAGE_GONE;
         } else if (has_rows && touched.lease.cached < KV_LEASE_SHARED) {
-            fs_export_inode(&st->fs, image.ino, st->leases.volumes, &inode);
+            fs_export_inode(&st->fs, image.ino, &inode);
             if (image.kind == KV_IMAGE_CHANGED) export_changed_names(&st->fs, st->leases.op, image.ino, &entries);
             if (image.level >= KV_LEASE_SHARED)
                 fs_export_entries(&st->fs, image.ino, slice_str(""), UINT64_MAX, &entries);

@@ -259,8 +259,7 @@ int kv__exclusive_list(const struct kv__store *st, const struct kv_op *op, struc
             buf_clear(&key);
             fs_volume_label(&st->fs, volume.id, &key);
             const struct kv_volume_holder entry = {volume.id, buf_slice(&key), slice_of(session.name, session.name_n),
-                                                   op->flags & KV_VOLUME_NEW_OPTIONS &&
-                                                       kv__exclusive_is_silent(st, &session)};
+                                                   kv__exclusive_is_silent(st, &session)};
             kv_volume_holder_encode(&entry, &res->data);
         }
         if (op->flags & KV_VOLUME_ONLY_ONE) break;
@@ -268,10 +267,4 @@ int kv__exclusive_list(const struct kv__store *st, const struct kv_op *op, struc
     buf_free(&key);
     res->reply.data = buf_slice(&res->data);
     return 0;
-}
-
-bool kv__exclusive_hides(const struct kv__store *st, const struct kv_op *op)
-{
-    return (op->flags & (KV_VOLUME_THIS_ONE | KV_VOLUME_OWN)) == KV_VOLUME_ONLY_ONE &&
-           fs_getxattr(&st->fs, op->ino + 1, slice_str(KV_EXCLUSIVE_XATTR), &(struct slice){0}) == 0;
 }

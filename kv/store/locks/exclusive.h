@@ -26,7 +26,5 @@ void kv__exclusive_adopt(struct fs *fs, uint64_t volume);
 void kv__exclusive_upgrade(struct kv__store *st);
 /* Executes a VOLUME_LIST with KV_VOLUME_HOLDERS. It visits each volume at most once. */
 int kv__exclusive_list(const struct kv__store *st, const struct kv_op *op, struct kv__result *res);
-/* Returns whether a VOLUME_LIST of an earlier release asks for a volume that has KV_EXCLUSIVE_XATTR. */
-bool kv__exclusive_hides(const struct kv__store *st, const struct kv_op *op);
 
 #endif

@@ -206,13 +206,10 @@ static int resume(struct scan *s, struct slice cursor)
     return reader_done(&in) && s->xattr.n <= FS_XATTR_NAME_MAX ? fs_getattr(s->fs, ino, &s->attr) : -EINVAL;
 }
 
-/* A backup of 0.2.0 relies on the refusal to start at a file. */
-static int start_at(struct scan *s, const struct kv_op *op, bool any_type)
+static int start_at(struct scan *s, const struct kv_op *op)
 {
-    int err = kv__named_locate(s->limits, s->fs, op, &s->attr);
-    if (err) return err;
     s->next = KV_SCAN_OBJECT;
-    return any_type || S_ISDIR(s->attr.mode) ? 0 : -ENOTDIR;
+    return kv__named_locate(s->limits, s->fs, op, &s->attr);
 }
 
 static int scan_page(const struct kv__store *st, const struct fs *fs, const struct kv_op *op, struct buf *out)
@@ -225,8 +222,7 @@ static int scan_page(const struct kv__store *st, const struct fs *fs, const stru
     s.alone = op->len & KV_SCAN_ALONE;
     s.inner = op->len & KV_SCAN_INNER;
     uint64_t bytes = min_u64(op->len, fs->view ? NAMED_PAGE_MAX : KV_PAGE_MAX);
-    bool any_type = op->off & (KV_SNAPSHOT_NAMED | KV_SCAN_ANY_TYPE);
-    int err = op->data.n ? resume(&s, op->data) : start_at(&s, op, any_type);
+    int err = op->data.n ? resume(&s, op->data) : start_at(&s, op);
     /* Above the volume of its snapshot, a scan would report all other files as absent. It may only describe its start.
      */
     const bool only_describes = s.alone || (bytes == 0 && !op->data.n);

@@ -106,7 +106,7 @@ void kv__pins_batch_ends(struct kv__pins *pins, const struct omap *map)
 
 int kv__pins_find(const struct kv__store *st, uint64_t handle, struct fs *out)
 {
-    uint64_t session = handle & ~KV_SCAN_ANY_TYPE;
+    uint64_t session = handle & ~KV_SCAN_FLAG_0_14;
     unsigned at = position_of(&st->local.pins, session);
     if (at == KV_SNAPSHOTS_MAX || (at == st->local.pins.n && !fs_pin_allowed(&st->fs, session))) return -EUSERS;
     if (!session || at == st->local.pins.n || !st->local.pins.v[at].map) return -ESTALE;

@@ -1,6 +1,7 @@
 /* volumes.c - see volumes.h. */
 #include "kv/store/space/volumes.h"
 
+#include "base/scoped.h"
 #include "fs/accounts/account.h"
 #include "fs/snapshots/of_volume.h"
 #include "fs/snapshots/omitted.h"
@@ -91,21 +92,16 @@ static int list_unscheduled(const struct fs *fs, const struct kv_op *op, struct 
 int kv__volumes_list(const struct kv__store *st, const struct kv_op *op, struct kv__result *res)
 {
     struct kv_volume entry = {.volume.id = op->ino};
-    struct buf key = {0};
-    const uint32_t known = (op->flags & KV_VOLUME_FIRST_OPTION ? FS_VOLUME_NO_SNAPSHOTS : 0) |
-                           (op->flags & KV_VOLUME_NEW_OPTIONS ? FS_VOLUME_OPTIONS_0_13 : 0);
+    SCOPED_BUF key = {0};
     if (op->flags & KV_VOLUME_UNSCHEDULED) return list_unscheduled(&st->fs, op, res);
     if (op->flags & KV_VOLUME_HOLDERS) return kv__exclusive_list(st, op, res);
-    if (kv__exclusive_hides(st, op)) return QE_VERSION;
     while (res->data.n < KV_PAGE_MAX / 32 && fs_volume_next(&st->fs, entry.volume.id, &entry.volume)) {
         buf_clear(&key);
         fs_volume_label(&st->fs, entry.volume.id, &key);
         entry.key = buf_slice(&key);
-        fs_volume_take_options(&entry.volume, fs_volume_options(&entry.volume) & known);
         kv_volume_encode(&entry, &res->data);
         if (op->flags & KV_VOLUME_ONLY_ONE) break;
     }
-    buf_free(&key);
     res->reply.data = buf_slice(&res->data);
     return 0;
 }

@@ -989,8 +989,7 @@ static void stamps_stay_in_their_cluster(void **state)
         assert_true(slice_eq(buf_slice(&deltas[i]), buf_slice(&deltas[2])));
         assert_true(slice_eq(buf_slice(&images[i]), buf_slice(&images[2])));
     }
-    for (int with_volume = 0; with_volume < 2; with_volume++)
-        for (unsigned i = 0; i < 2; i++) fs_export_inode(&copies[i], inode_of("v/d/k"), with_volume, &images[i]);
+    for (unsigned i = 0; i < 2; i++) fs_export_inode(&copies[i], inode_of("v/d/k"), &images[i]);
     assert_true(slice_eq(buf_slice(&images[0]), buf_slice(&images[1])));
     for (unsigned i = 0; i < 2; i++) omap_free(copies[i].map);
     for (unsigned i = 0; i < 3; i++) buf_free(&deltas[i]), buf_free(&images[i]);
