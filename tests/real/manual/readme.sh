@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # limit: 900
-# The README's installation and local examples work as typed, in a copy of the source tree. The case three-commands runs
-# its recipe for three machines.
+# The tutorial's installation and the README's quickstart work as typed, in a copy of the source tree. The case
+# three-commands runs the README's recipe for three machines.
 . "$TOP/tests/real/lib/lib.sh"
-awk '/^```$/ { inside = 0 } inside { print } /^```sh$/ { inside = 1 }' "$TOP/README.md" > examples.sh
+sed -n '/^## /q; s/^    //p' "$TOP/docs/TUTORIAL.md" > examples.sh
 mkdir source bin
 tar c -C "$TOP" --anchored --exclude='./build*' --exclude=./.git --exclude=./quickstart.d . | tar x -C source
 # This sudo redirects the installation into the case's directory.
@@ -19,8 +19,12 @@ CFLAGS=$(sized -g1 "")
 export CFLAGS
 env -C source HOME="$WORK" PATH="$WORK/bin:$installed:$PATH" bash -euo pipefail ../examples.sh > output ||
     die "an example failed: $(cat output)"
-grep -q '^to be or not to be' output || die "cat did not print the value: $(cat output)"
-grep -P '^\w+\t\d+$' output | diff - <(printf '%s\t%d\n' be 2 not 1 or 1 to 2)
+
+say "the installed program runs a cluster"
+"$installed/quorumfs" up --dir "$D"
+"$installed/quorumfs" kv put -C "$D" hamlet 'to be or not to be'
+expect 0 '^to be or not to be' cat "$D/mnt/hamlet"
+"$installed/quorumfs" down --dir "$D"
 expect 32 'not a mountpoint' mountpoint "$D/mnt"
 
 say "the installed program has the simulator and no failpoint"

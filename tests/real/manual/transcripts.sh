@@ -1,26 +1,22 @@
 #!/usr/bin/env bash
 # limit: 400
-# The README's transcripts work for the ordinary user and on the machines that they show, and print what they show. So does
+# The README's transcript works for the ordinary user and on the machines that it shows, and prints what it shows. So does
 # the manual's recipe for giving existing data a quota.
 # shellcheck source=tests/real/lib/debian-hosts.sh
 . "$TOP/tests/real/lib/debian-hosts.sh"
-HOSTS=4
 power_on_with_package
 on 1 "quorumfs init"
 for n in 2 3; do on $n "quorumfs join $(on 1 "quorumfs token create")"; done
-for n in 1 2 3 4; do
+for n in 1 2 3; do
     on $n "useradd --uid 54321 ann; install -d -o ann /run/ann; ln -sf /usr/bin/quorumfs /usr/sbin/quorumfs"
 done
 until_ok 60 on 2 "quorumfs status --check"
+on 1 "install -d -o ann /mnt/quorumfs/ann"
 
-# type_in HOST COMMAND runs a command as ann, or as root if it begins with sudo. Her current directory carries over. If the
-# command asks for a token, she pastes what the previous one has printed.
+# type_in HOST COMMAND runs a command as ann. Her current directory carries over.
 type_in() {
-    local user=ann
-    [[ $2 != sudo\ * ]] || user=root
     on "$1" "cd \"\$(cat /run/ann/cwd 2>/dev/null || echo /run/ann)\"
-        HOME=/run/ann TMPDIR=/run/ann setpriv --reuid $user --regid $user --clear-groups bash -ec ${2@Q}'
-            [ $user = root ] || pwd >/run/ann/cwd'" <<<"$printed"
+        HOME=/run/ann TMPDIR=/run/ann setpriv --reuid ann --regid ann --clear-groups bash -ec ${2@Q}'; pwd >/run/ann/cwd'" </dev/null
 }
 outputs=0 printed=''
 while read -r line; do
@@ -32,10 +28,10 @@ while read -r line; do
         outputs=$((outputs + 1))
     fi
 done < <(sed -n '/^    ann@/,/^$/p' "$TOP/README.md")
-((outputs >= 4)) || die "only $outputs outputs were compared"
+((outputs >= 2)) || die "only $outputs outputs were compared"
 
 say "the README's scratch volume has write-back"
-on 1 "quorumfs volume create /scratch --no-snapshots; mkdir /mnt/scratch; $(grep ' /mnt/scratch$' "$TOP/README.md")"
+on 1 "$(grep '^    sudo .*/scratch' "$TOP/README.md")"
 expect 0 '"writeback": true' on 1 "quorumfs stats --json /mnt/scratch"
 
 say "data keeps its attributes when it gets a quota"
