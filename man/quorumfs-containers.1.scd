@@ -19,14 +19,7 @@ quorumfs-containers - provide volumes to Docker, Podman and Kubernetes
 	Each volume is a directory in _DIR_, which is inside a mount. Exclusive volumes are mounted below *--state*, by
 	default /var/lib/quorumfs-volume-plugin, so do not delete that directory while containers run.
 
-	A file that you write to a path that the plugin reports never ends up on the local disk. To ensure that, the plugin
-	sets the attribute *i* of *chattr*(1) on the mount point above _DIR_, and on some directories below *--state*. Files
-	that it finds at the mount point of an exclusive volume move to _NAME_+local in the state directory. This host cannot
-	mount that volume until you have taken them away. If the mount above _DIR_ hides a local directory on the path to a
-	volume, the plugin appends +local to its name.
-
-	Where that attribute is not available, the plugin puts an empty file below the mount, and keeps its own mount points
-	in a tmpfs. If it cannot guard a path, as when it runs without root, it refuses to mount volumes.
+	The plugin needs root. It keeps a volume's files from landing on the local disk, as CONTAINERS.md describes.
 
 	Podman keeps an exclusive volume mounted until it unmounts it. If that mount ends, the plugin replaces it once
 	the volume is free.

@@ -6,7 +6,8 @@ quorumfs-json - the fields that quorumfs prints with --json
 
 # DESCRIPTION
 
-With *--json*, a command prints one JSON object. The exception is *snapshot diff*, which prints one object on each line.
+With *--json*, most commands print one JSON object. *service list* prints an array. *snapshot diff*, *kv watch* and the
+commands that run a job print one object on each line.
 In the output of *du*, *locks* and *mr*, a name that is not UTF-8 is in a field with the suffix *\_base64*.
 
 This page describes the larger objects. The page of each other command describes its fields.

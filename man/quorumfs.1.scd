@@ -32,7 +32,7 @@ units are binary, so 10G, 10g, 10GB, 10Gi and 10GiB are the same.
 	*QUORUMFS_IDENTITY*, and then the identity that *init* or *join* gave this machine.
 
 *--json*
-	Print one JSON object. Most commands that report something have this option. See *quorumfs-json*(7).
+	Print JSON. Most commands that report something have this option. See *quorumfs-json*(7).
 
 *--timeout* _TIME_
 	How long a client command waits for the cluster, also while it has no leader. The default is usually 30s; see

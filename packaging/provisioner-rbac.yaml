@@ -1,4 +1,4 @@
-# An account with only the rights that `quorumfs provisioner` needs. CONTAINERS.md shows how to make its kubeconfig.
+# An account with only the rights that `quorumfs provisioner` needs. guides/provisioner.md makes its kubeconfig.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
