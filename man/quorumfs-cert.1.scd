@@ -39,9 +39,8 @@ quorumfs-cert - create, renew and revoke TLS identities
 *cert list* [*--machines*]
 	Print the revoked certificates, or the machines and their ids.
 
-A wrong clock on one node does not cause valid certificates to be renewed. If an identity has really expired, or is
-dated in the future, the node reissues it when it starts or when its clock is corrected. A revoked identity stays
-revoked.
+If a member's own identity has expired or is dated in the future, its node issues it again when it starts or when its
+clock is corrected. A revoked identity stays revoked.
 
 Revoking a machine ends these identities:
 

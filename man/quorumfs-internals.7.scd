@@ -61,24 +61,21 @@ or scrub.
 
 ## Rebuilding a node
 
-A rebuild needs a quorum without the empty node. A cluster of two or four voters has an exception. Half of
-the voters are enough there, if one of them was the leader when the data was lost and has stayed the leader.
+A rebuild needs a quorum without the empty node. With two or four voters, half of them are enough if the leader is among
+them and has not changed since the data was lost.
 
 If the new disk is too small, the node continues after you add space or delete files.
 
 ## Defragmentation
 
 The leader rewrites ranges that consist of many small pieces, at up to 50 MiB/s and without changing the file. It
-pauses during a backup and while space is short, and normally skips data that a snapshot has. Rewriting
-data that several files share gives each its own copy, so the leader does that only if *df* shows more space available
-than used.
+pauses during a backup and while space is short, and normally skips data that a snapshot has. If less than half of the
+space is used, it also rewrites data that several files share, which then takes space for each of them.
 
 The leader also fills tiny holes with zeros. A hole is tiny if it covers no whole, aligned block of 4 KiB. The zeros
 count in *du* and in quotas, but never exceed a quota.
 
-With parity, the bytes of one write are freed only together. If a program overwrites or removes a part of them, the
-leader must first move the rest elsewhere. It may wait with that until space is short, and it does not do so to regain
-less than a sixteenth of a write.
+With parity, overwriting or removing a part of a file may free its space only when the cluster runs short.
 
 In *status --json*, the leader's *defrag\_pending* is 0 when it has finished.
 
@@ -110,7 +107,7 @@ out" in SEMANTICS.md describes that.
 
 A mount also keeps a page whose write has timed out on a soft mount, or has failed because the session expired. After a
 timeout, other clients can still use the file. They see the older contents, and the bytes that they change replace the
-kept ones. If they write a byte with the value that it had before, the mount may not notice, and then stores its own.
+kept ones. A byte that they overwrite with its old value may not count as changed.
 
 Other clients can list and rename a file with kept pages, and change its attributes. A closed SQLite or LMDB database
 still opens on another machine if only its -shm or lock file had kept pages.
@@ -149,8 +146,8 @@ of replies queued.
 # MEMORY
 
 A node watches the RAM of its machine or container, the limits of its control groups (such as *MemoryMax=*), and
-*ulimit -d* and *-v*. It warns when a limit is near, and logs "out of memory" and exits just before it is reached,
-unless it can swap or other programs use most of the memory.
+*ulimit -d* and *-v*. It warns when a limit is near. Just before it would reach the limit, it logs "out of memory" and
+exits. It keeps running if it can swap, or if other programs use most of the memory.
 
 The lowest of these limits determines its budget for metadata. Members on one machine divide a limit that they
 share. A node that is short of memory ends the running backups.

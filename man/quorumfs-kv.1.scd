@@ -81,18 +81,16 @@ else get KEY | put KEY VALUE | append KEY VALUE | delete KEY
 
 A transaction has at most 128 lines of each kind, and 4 MiB of keys and values.
 
-After a failure such as a leader change, the cluster may have to send a transaction's reply again. If a value
-that the transaction read has been overwritten by then, and its space has been freed, the reply has QE\_GONE in
-place of that value. The transaction was still applied.
+After a leader change, a reply can have QE\_GONE in place of a value that has since been overwritten. The transaction
+was still applied.
 
 # WATCHES
 
 A watch without *--from* reports every change requested after it began, and possibly some from just
 before. Writes that a write-back mount has merged are one change.
 
-Each node keeps about the last 250,000 events with short keys, starting from when it loaded its state. That history also
-starts again after the rename of a large directory, which is one with more than 4,096 keys or more than 4,096 other
-objects below it.
+A node remembers about the last 250,000 events. It forgets older events when it restarts, or when a directory with more
+than 4,096 entries below it is renamed.
 
 # HTTP GATEWAY
 
@@ -117,9 +115,8 @@ file that the message names.
 	it, replace or delete the file, and restart the gateway.
 
 *--node-name* _NAME_
-	The name of this machine in sessions. A gateway keeps alive every session that has its name and no TTL. Never give
-	the same name to two machines. The default is the host name. That is safe even if two machines have the same one,
-	because the gateway then also compares /etc/machine-id.
+	The name of this machine in sessions. Never give the same name to two machines, because a gateway keeps alive every
+	session that has its name and no TTL. The default is the host name, and is safe even if that is not unique.
 
 # OPTIONS
 

@@ -103,7 +103,7 @@ reloads its identity.
 	of its disk. If it already has more, it keeps its files and refuses writes.
 
 *--ssd-cache* _SIZE_
-	Limit the copies that *--data* keeps of small files and databases on slower data disks, or delete them with *off*.
+	Limit the size of the SSD cache in *--data*, or delete it with *off*.
 	See "Disks" in COPIES.md.
 
 *--checkpoint* _SIZE_, *--eager*, *--trail* _SIZE_

@@ -85,9 +85,8 @@ interruption, or to correct *--address*, *--data* or *--http*.
 	Vote, but keep file data only until the other members have it. A machine that replaces a witness becomes one even
 	without this option, unless it has data disks.
 
-Removing one of three storage members lowers *copies auto* from three copies to two. The next storage machine that
-joins restores the third copy. If it lacks the space, *join* warns, and the cluster keeps two copies until you run
-*copies auto*.
+If a cluster has gone from three storage members to two, the next one that joins brings back the third copy. If it lacks
+the space, *join* warns, and the cluster keeps two copies until you run *copies auto*.
 
 ## token
 
@@ -191,8 +190,8 @@ mount has pages of a mapping that the cluster had no space for, the command stop
 
 The exit code is 1 if a mount has lost changes, and no program has learned of that from *fsync*(2).
 
-*down* waits only for the mounts that have registered in _DIR_/mounts, which needs permission to write there. If another
-write-back mount stays mounted, its later changes wait in memory for the next *up*.
+*down* waits only for the mounts of users who may write to _DIR_/mounts. The changes of any other write-back mount stay
+in its memory until the next *up*.
 
 # EXAMPLES
 

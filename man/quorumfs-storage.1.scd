@@ -62,9 +62,8 @@ The changes apply to the running node of a machine that *init* or *join* has set
 	the two is required. *--volumes* also chooses the number of parity columns for the present voters.
 
 *--after* _TIME_
-	Code the data that is at least this old. At first it is 7d. The cluster records the age of data only from
-	the moment at which parity became possible. That is when it first had more members than copies, or a volume with
-	*--parity*. Older data counts as written at that moment.
+	Code the data that is at least this old. At first it is 7d. Data begins to age only once the cluster has more
+	members than copies, or a volume with *--parity*.
 
 *--columns* _K_
 	Use 2, 3 or 4 data columns, or fewer once the members are too few. At first it is *auto*, which gives the most space.
