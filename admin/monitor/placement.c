@@ -130,7 +130,8 @@ void placement_print_parity(FILE *to, const struct cluster_facts *f, const struc
     if (parity->columns)
         fprintf(to, ", %s %" PRIu32 " data columns and %s", codes.differ ? "aiming at" : "with", parity->columns,
                 counted(kv_parity_columns(setting, status->effective), "parity column", "parity columns").text);
-    else if (preview_may_lower_parities(setting, f->voters, status->effective))
+    else if (setting->volume_parities &&
+             kv_parity_columns(setting, status->effective) > preview_forecast(f, NULL).volume_parities)
         fputs(", but unused, because its parity columns are too many for these members; the leader chooses "
               "fewer when all members are up",
               to);

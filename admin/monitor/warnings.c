@@ -5,6 +5,7 @@
 
 #include "admin/client/host/account_name.h"
 #include "admin/client/reports/copies.h"
+#include "admin/client/reports/preview.h"
 #include "admin/client/reports/zones.h"
 #include "admin/client/identities/identity.h"
 #include "admin/monitor/disks.h"
@@ -327,9 +328,8 @@ static enum problem_remedy remedy_for_zone(const struct cluster_facts *f, const 
 {
     const unsigned members = copies_storage_members(copies);
     if (storing >= copies->effective) return storing < members ? REMEDY_OUTNUMBER_ZONE : REMEDY_USUAL;
-    const unsigned parities = kv_volume_parities(f->voters, copies->effective);
-    const bool widens = copies->settings.parity.volume_parities && parities >= storing;
-    return widens && BAND_K_MIN + parities <= members ? REMEDY_WIDEN_PARITY : REMEDY_USUAL;
+    const bool widens = copies->settings.parity.volume_parities && preview_forecast(f, NULL).volume_parities >= storing;
+    return widens ? REMEDY_WIDEN_PARITY : REMEDY_USUAL;
 }
 
 /* The operator can accept a layout. The warning returns when the members of the zone or the kind of risk change. */

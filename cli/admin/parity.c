@@ -217,9 +217,10 @@ static struct kv_parity wanted_parity(const struct parity_args *a, const struct 
     if (!wanted.on) return wanted;
     if (!a->columns) wanted.columns = old.columns;
     if (!a->has_after) wanted.after_s = old.on ? old.after_s : KV_PARITY_AFTER_DEFAULT_S;
-    wanted.volume_parities = a->volumes ? kv_volume_parities(plan_count(b->voters), b->k)
-                             : a->all   ? 0
-                                        : old.volume_parities;
+    wanted.volume_parities =
+        a->volumes ? (uint32_t)max_u64(kv_volume_parities(plan_count(b->voters), b->k), budget_volume_parities(b))
+        : a->all   ? 0
+                   : old.volume_parities;
     return wanted;
 }
 

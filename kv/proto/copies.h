@@ -48,7 +48,7 @@ uint32_t kv_copies_effective(const struct kv_copies *settings, uint32_t voters, 
 
 /* Returns P if so many copies are in effect. Columns without any parity would be less safe than a single copy. */
 uint32_t kv_parity_columns(const struct kv_parity *parity, uint32_t copies);
-/* Returns the P that `parity on --volumes` records, which is as many as voters may fail. */
+/* Returns the P with which parity volumes survive as many failures as the voters do. */
 uint32_t kv_volume_parities(uint32_t voters, uint32_t copies);
 
 /* Changes the settings that `which` selects. It fails with -EINVAL if kv_copies_problem() rejects the result. */

@@ -225,6 +225,30 @@ unsigned budget_columns(const struct budget *b)
     return best;
 }
 
+uint64_t budget_zone_of(struct slice name) { return name.n ? hash64(0, name.p, name.n) | 1 : 0; }
+
+static plan_set in_zone(const struct budget *b, uint64_t zone)
+{
+    plan_set members = 0;
+    plan_for_each(m, b->all) members |= zone && b->members[m].zone == zone ? plan_one(m) : 0;
+    return members;
+}
+
+unsigned budget_volume_parities(const struct budget *b)
+{
+    const plan_set storing = b->voters & b->eligible;
+    const struct kv_parity widest = {.volume_parities =
+                                         (uint32_t)max_u64(plan_minus(plan_count(storing), BAND_K_MIN), 1)};
+    const unsigned most = kv_parity_columns(&widest, b->k);
+    unsigned parities = (unsigned)min_u64(kv_volume_parities(plan_count(b->voters), b->k), most);
+    plan_for_each(m, storing)
+    {
+        const unsigned together = plan_count(storing & in_zone(b, b->members[m].zone));
+        if (together > parities && together <= most) parities = together;
+    }
+    return parities;
+}
+
 plan_set budget_full(const struct budget *b)
 {
     plan_set result = 0;

@@ -26,6 +26,7 @@ struct plan_member {
     bool degraded; /* One of its data disks is missing or has failed. */
     bool stalled;  /* It has stopped fetching the bands that it was assigned. */
     struct shortage shortage;
+    uint64_t zone;          /* see budget_zone_of() */
     uint64_t capacity;      /* the live bytes that it could store in all */
     uint64_t disk_bytes;    /* the size of its disks; 0 until it has reported */
     uint64_t usual_bytes;   /* their recorded size, while it or some of them are missing; otherwise 0 */
@@ -92,6 +93,11 @@ uint64_t budget_holds_coded(const struct budget *b, plan_set members, unsigned c
 /* Returns the number of data columns that old bands should have, or 0 for copies. It follows the usual sizes of the
  * disks, so neither silence nor other programs change it. A learner counts only in the place of a draining voter. */
 unsigned budget_columns(const struct budget *b);
+/* Returns the P that the leader chooses for parity volumes. They survive as many failures as the voters do, and the
+ * loss of each named zone, as far as the copies and the members allow that. */
+unsigned budget_volume_parities(const struct budget *b);
+/* Returns the number that stands for the name of a zone, or 0 for none. */
+uint64_t budget_zone_of(struct slice name);
 /* Returns the present members that take no new file data. */
 plan_set budget_full(const struct budget *b);
 /* Returns the storage members whose space counts for new data. */

@@ -102,6 +102,7 @@ static struct forecast assess(const struct forecast_input *in, plan_set stopped)
                          .storage_members = plan_count(b.all & ~b.witnesses),
                          .copies = b.k,
                          .weakest_copies = budget_weakest(&b),
+                         .volume_parities = budget_volume_parities(&b),
                          .size_bytes = df.total,
                          .avail_bytes = df.avail,
                          .unbacked_bytes = budget_unbacked(&balance)};
@@ -175,8 +176,12 @@ static uint64_t resized(uint64_t bytes, const struct forecast_change *change)
 static void change_members(struct forecast_input *in, const struct forecast_change *change)
 {
     struct budget *b = &in->census.budget;
+    uint64_t left_zone = 0; /* A successor inherits it. */
+    plan_for_each(m, budget_find(b, change->leave)) left_zone = b->members[m].zone;
     plan_for_each(m, budget_find(b, change->leave)) remove_member(in, m);
     if (change->join.id && !budget_find(b, change->join.id)) add_member(in, change);
+    plan_for_each(m, budget_find(b, change->join.id)) b->members[m].zone =
+        b->members[m].zone ? b->members[m].zone : left_zone;
     plan_for_each(m, budget_find(b, change->promote[0]) | budget_find(b, change->promote[1])) b->members[m].voter =
         true;
     plan_for_each(m, budget_find(b, change->disk.member))

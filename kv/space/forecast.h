@@ -62,6 +62,7 @@ struct forecast {
     unsigned weakest_copies;                  /* see budget_weakest() */
     unsigned columns;                         /* the K of old data, or 0 for copies */
     unsigned parities;                        /* its P */
+    unsigned volume_parities;                 /* see budget_volume_parities() */
     bool codes_only_volumes;
     unsigned survives; /* Any so many further members can stop without a fault. */
     uint64_t bytes_by_copies[RAFT_PEERS_MAX + 1];

@@ -223,12 +223,10 @@ static void record_auto_copies(struct kv__place *pl, const struct budget *b)
 static void record_volume_parities(struct kv__place *pl, const struct budget *b)
 {
     const unsigned chosen_for = kv__parity_choice(pl->env.store->map).voters, voters = plan_count(b->voters);
-    const unsigned storing = plan_count(b->voters & b->eligible);
     const bool is_settled = b->reachable == b->all && b->eligible == (b->all & ~b->witnesses);
     if (!budget_mixes(b) || chosen_for == voters || !voters) return;
     if (pl->view->awaits_reports || (chosen_for && chosen_for != KV__PARITY_UNCHOSEN && !is_settled)) return;
-    const uint64_t most = storing > BAND_K_MIN ? storing - BAND_K_MIN : 1;
-    propose(pl, kv__op_parity_record((uint8_t)voters, (uint8_t)min_u64(kv_volume_parities(voters, b->k), most)));
+    propose(pl, kv__op_parity_record((uint8_t)voters, (uint8_t)budget_volume_parities(b)));
 }
 
 static void propose_action(struct kv__place *pl, const struct plan *p, const struct plan_action *action)

@@ -109,6 +109,7 @@ static struct plan_member describe(struct place_member *member, const struct nod
                                 .degraded = member->reachable && report->degraded,
                                 .stalled = member->reachable && member->shunned_ticks,
                                 .shortage = shortage_in(report, env),
+                                .zone = budget_zone_of(kv__member_zone(env->store->map, member->id)),
                                 .capacity = min_u64(report->capacity, LOG_CAPACITY_MAX),
                                 .disk_bytes = min_u64(report->disk_bytes, LOG_CAPACITY_MAX),
                                 .usual_bytes = min_u64(usual_bytes, LOG_CAPACITY_MAX),

@@ -243,6 +243,15 @@ static plan_set cut_from(const struct safety_view *v, const struct budget *b, co
     return cut;
 }
 
+static void take_zones(const struct status *leader, struct budget *b)
+{
+    for (size_t i = 0; i < leader->members.n; i++) {
+        const char *zone = leader->members.v[i].zone;
+        plan_for_each(m, zone ? budget_find(b, leader->members.v[i].id) : 0) b->members[m].zone =
+            budget_zone_of(slice_str(zone));
+    }
+}
+
 void safety_input(const struct safety_view *v, struct forecast_input *out)
 {
     struct budget *b = &out->census.budget;
@@ -259,6 +268,7 @@ void safety_input(const struct safety_view *v, struct forecast_input *out)
         out->backlog_ms[plan_first(own)] = backlog_ms(v, seen);
         out->cut[plan_first(own)] = cut_from(v, b, seen);
     }
+    take_zones(v->leader, b);
     budget_derive(b);
     if (!b->placing) recount_full_copies(&out->census);
 }

@@ -60,6 +60,26 @@ static void print_parity(const struct forecast *before, const struct forecast *a
         printf("%-17s %9s %9s\n", "data with parity", scope_of(before), scope_of(after));
 }
 
+/* The data first moves in its present code. Once the number of voters has changed, the leader chooses the parity
+ * columns of volumes again. Returns the change with that choice, which may borrow from `out`. */
+struct settled {
+    struct forecast_change change;
+    struct kv_copies_status status;
+};
+static const struct forecast_change *settle(const struct cluster_facts *f, const struct forecast_change *change,
+                                            struct settled *out)
+{
+    struct kv_parity *parity = &out->status.settings.parity;
+    if (!copies_of_cluster(f, &out->status) || !change || change->settings || !parity->volume_parities) return change;
+    const struct forecast after = preview_forecast(f, change);
+    if (after.voters == preview_forecast(f, NULL).voters || after.volume_parities == parity->volume_parities)
+        return change;
+    parity->volume_parities = after.volume_parities;
+    out->change = *change;
+    out->change.settings = &out->status.settings;
+    return &out->change;
+}
+
 void preview_print(const struct admin *j, const struct forecast_change *change)
 {
     preview_print_for(j, change, NULL, true);
@@ -68,6 +88,8 @@ void preview_print(const struct admin *j, const struct forecast_change *change)
 void preview_print_for(const struct admin *j, const struct forecast_change *change, const struct status *newcomer,
                        bool warns_of_zones)
 {
+    struct settled settled;
+    change = settle(&j->f, change, &settled);
     const struct forecast before = preview_forecast(&j->f, NULL), after = preview_forecast(&j->f, change);
     if (j->json) {
         put_json(json_pack("{sososo}", "before", forecast_json(&before), "after", forecast_json(&after),
@@ -127,23 +149,12 @@ struct member_words preview_space_advice(const struct cluster_facts *f, const st
     return w;
 }
 
-bool preview_may_lower_parities(const struct kv_parity *parity, uint32_t voters, uint32_t copies)
-{
-    return parity->volume_parities && kv_parity_columns(parity, copies) > kv_volume_parities(voters, copies);
-}
-
 char *preview_shortfall(const struct cluster_facts *f, const struct forecast_change *change)
 {
-    struct forecast after = preview_forecast(f, change);
-    struct forecast_change narrowed = *change;
-    struct kv_copies_status status;
-    copies_of_cluster(f, &status);
-    if (preview_may_lower_parities(&status.settings.parity, after.voters, after.copies)) {
-        status.settings.parity.volume_parities = kv_volume_parities(after.voters, after.copies);
-        narrowed.settings = &status.settings;
-        after = preview_forecast(f, change = &narrowed);
-    }
-    const struct kv_member_copies *leaver = kv_copies_member(&status, change->leave);
+    struct settled settled = {0};
+    change = settle(f, change, &settled);
+    const struct forecast after = preview_forecast(f, change);
+    const struct kv_member_copies *leaver = kv_copies_member(&settled.status, change->leave);
     if (!leaver || leaver->reachable || !after.excess_bytes || after.too_small_is_unknown) return NULL;
     struct words form = counted(after.copies, "copy", "copies");
     if (after.coded_bytes) snprintf(form.text, sizeof form.text, "%u+%u columns", after.columns, after.parities);

@@ -31,7 +31,5 @@ void preview_suggest_copies(FILE *to, const struct cluster_facts *f);
 /* Returns NULL if every file stays readable and writes continue after the change. Otherwise it returns the reason,
  * which the caller frees. It needs no leader. */
 char *preview_objection(const struct cluster_facts *f, const struct forecast_change *change);
-/* Returns whether the leader is going to choose fewer parity columns, as after the removal of voters. */
-bool preview_may_lower_parities(const struct kv_parity *parity, uint32_t voters, uint32_t copies);
 
 #endif

@@ -318,6 +318,31 @@ static void parity_columns_follow_the_voters_and_the_copies(void **state)
     assert_int_equal(kv_volume_parities(7, 3), 2);
 }
 
+/* Each character is the zone of a voter that stores data, or '-' if that has no name. */
+static unsigned parities_in(const char *zones, uint32_t copies)
+{
+    struct budget b = {.settings = {.copies = copies, .min = 1}};
+    for (; zones[b.nmembers]; b.nmembers++) {
+        const struct slice name = slice_of(zones + b.nmembers, zones[b.nmembers] != '-');
+        b.members[b.nmembers] = (struct plan_member){.id = b.nmembers + 1, .voter = true, .zone = budget_zone_of(name)};
+    }
+    budget_derive(&b);
+    return budget_volume_parities(&b);
+}
+
+static void parity_columns_cover_each_named_zone_that_they_can(void **state)
+{
+    assert_int_equal(parities_in("----", 3), 1);
+    assert_int_equal(parities_in("abcd", 3), 1);
+    assert_int_equal(parities_in("aabb", 3), 2);
+    assert_int_equal(parities_in("-a-a", 3), 2);
+    assert_int_equal(parities_in("aabb", 2), 1); /* The copies allow only one. */
+    assert_int_equal(parities_in("aab", 3), 1);  /* The members allow only one. */
+    assert_int_equal(parities_in("aaab", 3), 1); /* No code survives that room. */
+    assert_int_equal(parities_in("aaabbb", 4), 3);
+    assert_int_equal(parities_in("-----", 3), 2);
+}
+
 static struct kv_parity parity_after(struct omap *map, struct kv_op op)
 {
     assert_int_equal(kv__copies_exec(map, &op), 0);
@@ -388,6 +413,7 @@ int main(void)
         cmocka_unit_test(a_mixed_band_counts_twice),
         cmocka_unit_test(films_lack_a_copy_once_parity_is_off),
         cmocka_unit_test(parity_columns_follow_the_voters_and_the_copies),
+        cmocka_unit_test(parity_columns_cover_each_named_zone_that_they_can),
         cmocka_unit_test(only_its_own_operation_widens_the_scope),
         cmocka_unit_test(a_new_volume_turns_parity_on_unless_the_owner_has_chosen),
     };
