@@ -3,6 +3,7 @@
 
 #include <malloc.h>
 #include <pthread.h>
+#include <sys/resource.h>
 
 #include "admin/client/words.h"
 #include "util/fatal.h"
@@ -74,9 +75,9 @@ void memory_watch_start(const struct trace *trace)
     pthread_attr_t attributes;
     pthread_t thread;
     copy = *trace;
-    /* The arena of each thread would reserve 64 MiB. The two threads that run the loop (io/deputy.h) must also be able
-     * to reuse the memory that the other has allocated. */
-    mallopt(M_ARENA_MAX, 1);
+    struct rlimit space;
+    /* The arena of each thread would reserve 64 MiB. */
+    if (getrlimit(RLIMIT_AS, &space) == 0 && space.rlim_cur != RLIM_INFINITY) mallopt(M_ARENA_MAX, 1);
     pthread_attr_init(&attributes);
     pthread_attr_setstacksize(&attributes, STACK_BYTES);
     pthread_attr_setdetachstate(&attributes, PTHREAD_CREATE_DETACHED);

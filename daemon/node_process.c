@@ -15,7 +15,6 @@
 #include "admin/client/host/stores.h"
 #include "admin/client/identities/renewal.h"
 #include "io/tls/authority.h"
-#include "io/deputy.h"
 #include "io/disk/store.h"
 #include "kv/enroll.h"
 #include "kv/status.h"
@@ -209,7 +208,7 @@ static void serve(struct process *p)
         list ? member_file_start(list, kv_server_node(p->server), io_clock(p->loop), &p->trace) : NULL;
     struct standby_service *standby = standby_service_start(p->loop, p->args->ca, p->args->config.node.id, &p->trace);
     store_receiver_start(&p->stores, p->args->data, node_log(kv_server_node(p->server)));
-    io_loop_run_with_deputy(p->loop);
+    io_loop_run(p->loop);
     store_receiver_stop(&p->stores);
     standby_service_stop(standby);
     member_file_stop(member_file);

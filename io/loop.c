@@ -1,14 +1,13 @@
 /* loop.c - the loop and the steps of its turn.
  *
  * A turn: libuv polls and calls back for sockets, disk completions, signals and children; then handles that were closed
- * say so; then, before the loop waits again, end_turn(): completions that came meanwhile, due timers, owed callbacks,
+ * say so; then, before the loop waits again, on_turn(): completions that came meanwhile, due timers, owed callbacks,
  * until there is nothing of that left, and last the frames that all this has gathered are written, one system call a
  * connection. An idle loop sleeps in epoll without any periodic timer, soon after its last event (spin.c). */
 #include <errno.h>
 #include <sched.h>
 #include <stdlib.h>
 
-#include "io/deputy.h"
 #include "io/io_priv.h"
 #include "io/net/ring.h"
 #include "io/tls/handshake_queue.h"
@@ -20,9 +19,12 @@
 #define ROUNDS_MAX 4
 #define ROUNDS_NS  (5 * NS_PER_MS)
 
-/* The one place that decides whether the next poll of a loop without work may wait. */
+static void on_busy(uv_idle_t *h) {}
+
+/* The one place that decides whether the next poll may wait. */
 static bool may_block(struct io_loop *l)
 {
+    if (!io__net_idle(&l->net) || io__clock_due(&l->clock)) return false;
     if (l->alone || !io__spin(&l->spin, l->events, clock_now(&l->clock.base), l->since)) return true;
     if (io__load_exceeds(&l->load)) {
         io__spin_end(&l->spin);
@@ -38,9 +40,9 @@ void io__loop_event(struct io_loop *l)
     if (!l->since) l->since = clock_now(&l->clock.base);
 }
 
-/* Returns whether nothing is left to do until the next event. */
-static bool end_turn(struct io_loop *l)
+static void on_turn(uv_prepare_t *h)
 {
+    struct io_loop *l = container_of(h, struct io_loop, turn);
     if (!l->since) l->since = clock_now(&l->clock.base);
     io__net_read_queued(&l->net);
     uint64_t begun = clock_now(&l->clock.base);
@@ -54,26 +56,13 @@ static bool end_turn(struct io_loop *l)
         if (!did) break;
     }
     io__net_flush(&l->net);
-    return !io__handshake_run(&l->net) && !l->stopped && io__net_idle(&l->net) && !io__clock_due(&l->clock);
-}
-
-/* Returns true when the loop has stopped, and false if another thread has taken it over (deputy.h). */
-static bool serve(void *loop)
-{
-    struct io_loop *l = loop;
-    while (!l->stopped) {
-        const bool idle = end_turn(l), leaves = idle && io__deputy_may_leave(l->deputy);
-        if (!leaves) io__deputy_decline(l->deputy);
-        const bool waits = leaves || (idle && may_block(l));
-        if (waits) io__clock_program(&l->clock);
-        l->since = 0;
-        if (!leaves) uv_run(&l->uv, waits ? UV_RUN_ONCE : UV_RUN_NOWAIT);
-        else if (!io__deputy_leave(l->deputy)) return false;
+    if (!io__handshake_run(&l->net) && may_block(l)) {
+        uv_idle_stop(&l->busy);
+        io__clock_program(&l->clock);
+    } else {
+        uv_idle_start(&l->busy, on_busy);
     }
-    io__deputy_decline(l->deputy);
-    io__net_flush(&l->net); /* stopped in the middle of a turn: what was sent shall leave */
-    l->stopped = false;
-    return true;
+    l->since = 0;
 }
 
 /* A writer learns of a closed pipe by EPIPE; and a parent that ignored SIGCHLD would lose its children's exit codes.
@@ -104,6 +93,8 @@ struct io_loop *io_loop_new(void)
     list_init(&l->owned);
     list_init(&l->disks);
     prepare_process(l);
+    check(uv_prepare_init(&l->uv, &l->turn) == 0 && uv_prepare_start(&l->turn, on_turn) == 0);
+    check(uv_idle_init(&l->uv, &l->busy) == 0);
     l->alone = uv_available_parallelism() == 1;
     io__load_open(&l->load);
     io__clock_init(&l->clock, &l->uv);
@@ -111,9 +102,13 @@ struct io_loop *io_loop_new(void)
     return l;
 }
 
-void io_loop_run(struct io_loop *l) { serve(l); }
-void io_loop_run_with_deputy(struct io_loop *l) { io__deputy_run(&l->deputy, &l->uv, serve, l); }
-void io_loop_stop(struct io_loop *l) { l->stopped = true; }
+void io_loop_run(struct io_loop *l)
+{
+    uv_run(&l->uv, UV_RUN_DEFAULT);
+    io__net_flush(&l->net); /* stopped in the middle of a turn: what was sent shall leave */
+}
+
+void io_loop_stop(struct io_loop *l) { uv_stop(&l->uv); }
 
 struct finalizer {
     struct io__owned owned;
@@ -144,7 +139,9 @@ void io_loop_free(struct io_loop *l)
         o->close(o);
     }
     io__clock_close(&l->clock);
-    /* Until work and closing handles are done. */
+    uv_close((uv_handle_t *)&l->turn, NULL);
+    uv_close((uv_handle_t *)&l->busy, NULL);
+    /* Until work and closing handles are done; a callback may still call io_loop_stop(). */
     while (io__net_later(&l->net) || uv_loop_alive(&l->uv)) uv_run(&l->uv, UV_RUN_DEFAULT);
     check(uv_loop_close(&l->uv) == 0);
     io__resolve_free(&l->net);

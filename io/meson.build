@@ -1,6 +1,5 @@
 io_sources = files(
   'clock.c',
-  'deputy.c',
   'disk/cow.c',
   'disk/direct.c',
   'disk/disk.c',

@@ -2,15 +2,11 @@
  *
  * Happy path: submit() puts the operation into its lane's queue and wakes a thread if one sleeps; the thread runs it
  * and puts it on the list of finished ones, which the loop drains before it would block, or, if it sleeps, when the
- * uv_async wakes it. LOG, BULK and IDLE have one thread each, which makes their order; READ has several and no order.
- *
- * A small write that finds the LOG lane empty is offered to the loop as an errand (io/deputy.h). The lane's thread is not
- * woken until that has been run or declined, so the order stays. */
+ * uv_async wakes it. LOG, BULK and IDLE have one thread each, which makes their order; READ has several and no order. */
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "io/deputy.h"
 #include "io/disk/direct.h"
 #include "io/disk/disk_store.h"
 #include "io/disk/disk_work.h"
@@ -22,7 +18,6 @@
 #include "util/fatal.h"
 
 #define READERS 4
-#define ERRAND_BYTES   (64 * KIB)      /* During a larger write, the loop usually has something to do. */
 #define STORE_RUN_NS   (15 * NS_PER_S) /* enough for a disk to spin up */
 #define STORE_CLOSE_NS (3 * NS_PER_S)
 
@@ -33,7 +28,6 @@ struct lane {
     uv_mutex_t mutex;
     uv_sem_t work;     /* counts the queue, and at the end one more for each thread */
     struct list queue; /* disk_io.link */
-    unsigned withheld; /* queued ones that `work` does not count yet; the first of them is the errand */
     struct io__elevator elevator;
     uv_cond_t turn; /* for the elevator */
     unsigned nthreads;
@@ -49,8 +43,6 @@ struct io_disk {
     struct io__store *store; /* or of a store */
     int hot_parent;          /* without either, the data directory that has this cache directory */
     struct lane lanes[DISK_LANES];
-    struct io__errand errand;
-    unsigned logging; /* operations of a data directory's LOG lane whose done() has not been called */
     uv_async_t wake;
     uv_mutex_t mutex; /* of `finished` */
     struct list finished;
@@ -62,8 +54,7 @@ struct io_disk {
 
 static struct io_disk *of(struct disk *d) { return container_of(d, struct io_disk, base.disk); }
 
-/* Returns whether the loop has to be woken. */
-static bool hand_back(struct io_disk *d, struct disk_io *io)
+static void finish(struct io_disk *d, struct disk_io *io)
 {
     uv_mutex_lock(&d->mutex);
     bool first = list_empty(&d->finished) && io != d->awaited;
@@ -75,12 +66,7 @@ static bool hand_back(struct io_disk *d, struct disk_io *io)
     atomic_fetch_sub(&d->running, 1);
     uv_cond_signal(&d->ended);
     uv_mutex_unlock(&d->mutex);
-    return first;
-}
-
-static void finish(struct io_disk *d, struct disk_io *io)
-{
-    if (hand_back(d, io)) check(uv_async_send(&d->wake) == 0);
+    if (first) check(uv_async_send(&d->wake) == 0);
 }
 
 static bool has_elevator(const struct lane *l) { return l->disk->store && l == &l->disk->lanes[DISK_LANE_READ]; }
@@ -121,35 +107,6 @@ static void run_lane(void *arg)
     io__direct_release();
 }
 
-/* Lets the lane's thread run what has been withheld, except for so many operations that have left the queue. */
-static void release_lane(struct lane *l, unsigned taken)
-{
-    uv_mutex_lock(&l->mutex);
-    const unsigned queued = l->withheld - taken;
-    l->withheld = 0;
-    uv_mutex_unlock(&l->mutex);
-    for (unsigned i = 0; i < queued; i++) uv_sem_post(&l->work);
-}
-
-static void run_errand(struct io__errand *e)
-{
-    struct io_disk *d = container_of(e, struct io_disk, errand);
-    struct lane *l = &d->lanes[DISK_LANE_LOG];
-    uv_mutex_lock(&l->mutex);
-    struct disk_io *io = container_of(list_pop_front(&l->queue), struct disk_io, link);
-    uv_mutex_unlock(&l->mutex);
-    io->door = (uint64_t)run(d, io);
-    hand_back(d, io); /* before the next one can end */
-    release_lane(l, 1);
-}
-
-static void decline_errand(struct io__errand *e)
-{
-    release_lane(&container_of(e, struct io_disk, errand)->lanes[DISK_LANE_LOG], 0);
-}
-
-static bool is_log(const struct io_disk *d, const struct disk_io *io) { return d->files && io->lane == DISK_LANE_LOG; }
-
 static void op_submit(struct disk *base, struct disk_io *io)
 {
     struct io_disk *d = of(base);
@@ -157,14 +114,10 @@ static void op_submit(struct disk *base, struct disk_io *io)
     struct lane *l = &d->lanes[io->lane];
     if (d->closed) return;
     atomic_fetch_add(&d->running, 1);
-    const bool is_first = is_log(d, io) && d->logging++ == 0;
-    const bool is_errand = is_first && io->op == DISK_WRITE && io->n <= ERRAND_BYTES && io__deputy_offer(d->loop->deputy, &d->errand);
     uv_mutex_lock(&l->mutex);
     list_push_back(&l->queue, &io->link);
-    const bool withholds = is_errand || l->withheld;
-    l->withheld += withholds;
     uv_mutex_unlock(&l->mutex);
-    if (!withholds) uv_sem_post(&l->work);
+    uv_sem_post(&l->work);
 }
 
 static bool drain(struct io_disk *d)
@@ -180,7 +133,6 @@ static bool drain(struct io_disk *d)
     if (any) io__loop_event(d->loop);
     for (struct list *i; (i = list_pop_front(&now));) {
         struct disk_io *io = container_of(i, struct disk_io, link);
-        d->logging -= is_log(d, io);
         io->done(io, (int64_t)io->door);
     }
     return any;
@@ -261,7 +213,6 @@ static struct io_disk *disk_without_threads(struct io_loop *l, const struct disk
     struct io_disk *d = xcalloc(1, sizeof(*d));
     d->base.disk.ops = disk_ops;
     d->loop = l;
-    d->errand = (struct io__errand){.run = run_errand, .decline = decline_errand, .wake = &d->wake};
     check(uv_cond_init(&d->ended) == 0);
     list_init(&d->finished);
     check(uv_mutex_init(&d->mutex) == 0);
@@ -324,7 +275,6 @@ static void on_closed(uv_handle_t *h) { free(container_of((uv_async_t *)h, struc
 void io_disk_close(struct disk *base)
 {
     struct io_disk *d = of(base);
-    check(!d->files || !d->loop->deputy);
     if (d->files) io__files_hurry(d->files);
     for (int i = 0; i < DISK_LANES; i++) stop_lane(&d->lanes[i]);
     list_remove(&d->link);

@@ -57,7 +57,7 @@ PUBLIC = ("admin/backup/undelete/choice.h admin/backup/undelete/mounted.h admin/
           "fs/data/repack.h fs/keys/entry.h fs/keys/entry_name.h fs/keys/reach.h "
           "fs/snapshots/delta.h fs/snapshots/dry_run.h fs/snapshots/omitted.h fs/snapshots/withdrawn.h "
           "fs/varint.h io/disk/store.h io/library.h io/net/warn.h io/sha256.h io/tls/authority.h kv/enroll.h "
-          "io/deputy.h kv/contender.h kv/exclusive.h kv/pid_lock.h kv/service.h "
+          "kv/contender.h kv/exclusive.h kv/pid_lock.h kv/service.h "
           "kv/gateway/gateway.h kv/handover.h kv/lock_use.h kv/offline.h kv/path.h kv/promise.h kv/proto/close.h "
           "kv/proto/changes.h kv/proto/compression.h kv/proto/file_effect.h kv/proto/kept.h kv/proto/limits.h "
           "kv/proto/first_schedule.h kv/proto/quota.h kv/proto/repack.h kv/proto/unscheduled.h "
