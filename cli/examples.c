@@ -211,8 +211,6 @@ static const char *const examples[] = {
     "top /mnt/quorumfs",
     /* Make node 2 the leader. */
     "transfer 2",
-    /* Let the leadership follow a lone writer again. */
-    "transfer --unpin",
     /* Restore a deleted file from the newest snapshot that has it. */
     "undelete /mnt/quorumfs/report.txt",
     /* List the versions of a file. */

@@ -343,7 +343,7 @@ enum kv_admin_what {
     KV_ADMIN_ADD = NODE_CHANGE_ADD,             /* member id at member_addr, as a learner */
     KV_ADMIN_PROMOTE = NODE_CHANGE_PROMOTE,     /* learner id gets a vote as soon as it has caught up */
     KV_ADMIN_REMOVE = NODE_CHANGE_REMOVE,
-    KV_ADMIN_TRANSFER = 4,                      /* leadership to id; 0: to whoever has most; the leader's own id pins it */
+    KV_ADMIN_TRANSFER = 4,                      /* leadership to id; 0: to whoever has most */
     KV_ADMIN_SCRUB = 5,                         /* any node: node_scrub() with id as the rate; the text is its result */
     KV_ADMIN_MOVE = NODE_CHANGE_MOVE,           /* member id is now at member_addr */
     KV_ADMIN_REMOVE_FORCED = 7,                 /* even if the member has last copies (kv/proto/copies.h) */
@@ -352,7 +352,6 @@ enum kv_admin_what {
     KV_ADMIN_TRIAL = 9,                         /* any node since 0.12.0: a page of raft/trial.h without member id, from
                                                  * the index and offset in member_addr. The text is a line with the next
                                                  * index and offset, and then lines as above. */
-    KV_ADMIN_UNPIN = 10,                        /* since 0.14.0: lets the leadership follow a lone writer again */
 };
 #define KV_ADMIN_WAIT_MAX_MS (3600u * 1000)
 struct kv_admin_call {

@@ -81,7 +81,6 @@ kv_sources = files(
   'server/cluster/traffic.c',
   'server/cluster/tunnel.c',
   'server/cluster/upgrade.c',
-  'server/cluster/writer.c',
   'server/data/any_node.c',
   'server/data/bulk.c',
   'server/data/defrag.c',

@@ -79,27 +79,6 @@ With parity, overwriting or removing a part of a file may free its space only wh
 
 In *status --json*, the leader's *defrag\_pending* is 0 when it has finished.
 
-# FOLLOWING A WRITER
-
-A machine is busy while its clients make at least 32 changes per second. If a member's machine is busy for two seconds,
-and makes 16 times as many changes as all others together, that member becomes the leader. The leader recognizes the
-machine by the address from which its connections come. Members that share a machine or an address do not take over.
-
-The member must store most changes within 2 ms, including the time on the network. A distant member or one
-with a slow disk therefore never takes over. Neither does a witness, a member that is being removed, or a member with
-bad links, a failed disk or much less free space than the leader.
-
-The leadership stays where it is in these cases:
-
-- It is pinned by *quorumfs transfer*.
-- Another machine was busy, or the leader changed, in the last five minutes.
-- The leader tried such a move in the last ten minutes. This time doubles if moves recur, up to four hours.
-- A member is away or is being rebuilt, or a rolling upgrade has not finished.
-- A backup is running, or a call is waiting for a lease, or a mount that has locks is silent.
-- The leader has more than 16 connections of clients, or one that a follower forwards.
-
-If the chosen member fails during the move, clients wait as they do when a leader fails.
-
 # KEPT PAGES
 
 If the cluster refuses a page of a mapping for lack of space, the mount keeps it in memory. "Mappings when space runs

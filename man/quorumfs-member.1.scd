@@ -70,18 +70,7 @@ this scrub. So does a *join* whose machine has the old member's address or data 
 ## transfer
 
 *transfer* [*--timeout* _TIME_] [*--json*] [_ID_]
-	Transfer leadership to member _ID_, or to the most up-to-date voter, and pin it there. _ID_ may be the leader itself.
-
-*transfer* *--unpin* [*--timeout* _TIME_] [*--json*]
-	Remove the pin. The leadership may then move to a busy machine at once, without the pause that normally follows an
-	earlier move.
-
-Without a pin, the leadership moves to a member whose machine makes nearly all changes; see *quorumfs-internals*(7).
-A pin prevents only that. A leader still makes way if it stops, is a witness, or has a full or hanging disk or bad links.
-
-The pin ends when another member leads, or when the pinned member restarts. It does not bring the leadership back.
-For example, repeat *quorumfs transfer 2* after member 2 has rebooted. In *status --json*, the field *pinned* of a
-pinned leader is 1.
+	Transfer leadership to member _ID_, or to the most up-to-date voter.
 
 ## recover
 
@@ -169,12 +158,6 @@ Make node 2 the leader:
 
 ```
 quorumfs transfer 2
-```
-
-Let the leadership follow a lone writer again:
-
-```
-quorumfs transfer --unpin
 ```
 
 See what a surviving data directory holds, without changing it:

@@ -75,72 +75,12 @@ configured_commands() {
 }
 
 uses() { printf '%s\n' "$running" "$configured" | grep -qE "$1"; }
-# abbreviations prints each option that a command shortens. The installed program's help has the full names.
-abbreviations() {
-    printf '%s\n' "$running" "$configured" | grep -oE 'quorumfs +[a-z][a-z-]* [^;|&#]*--[^;|&#]*' | sed 's/ -- .*//' | sort -u |
-        head -n 200 | while read -r _ command rest; do
-        names=$(timeout 5 "$installed" "$command" --help 2>/dev/null </dev/null | grep -oE -- '--[a-z][a-z-]*') || continue
-        for option in $(printf ' %s\n' "$rest" | grep -oE ' --[a-z][a-z-]*'); do
-            if ! printf '%s\n' "$names" | grep -qx -- "$option" && printf '%s\n' "$names" | grep -q -- "^$option"; then
-                printf '%s\n' "$option"
-            fi
-        done
-    done | sort -u
-}
 item() { printf '%s\n' "$*" | fold -sw 112 | sed 's/ $//; 1s/^/  - /; 1!s/^/    /'; }
 
 breaks() {
     running=$(running_commands) configured=$(configured_commands)
-    if uses 'quorumfs node '; then
-        item "A full disk keeps the scheduled snapshot of the previous day, so a write can fail although df shows space." \
-            "For the old rule, run \"quorumfs snapshot schedule --when-full delete\" after the upgrade."
-    fi
-    if [ -n "$(findmnt --types fuse.quorumfs)" ]; then
-        item "A program that runs on another machine cannot be overwritten. Install it by rename."
-        item "Listing a volume that a scheduled snapshot omits fails there. Exclude the volume, or use its own snapshots."
-        item "During an outage, a program that handles SIGTERM keeps waiting in a lookup. Mount with -o soft if it should fail."
-    fi
-    shortened=$(abbreviations | paste -sd ' ')
-    if [ -n "$shortened" ]; then item "An abbreviated option is refused if it has become ambiguous. Write these in full: $shortened"; fi
-    if uses 'quorumfs (backup|undelete|snapshot|volume (rollback|clone)) |quorumfs.*[[:space:],o]snapshot='; then
-        item "A snapshot name that both a volume and the cluster have is refused. Give the snapshot's path in .snapshots."
-    fi
-    if uses 'quorumfs undelete '; then item "undelete shows a missing tree only when it is whole. Repeat it after a failure."; fi
-    if uses 'quorumfs volume-plugin|quorumfs.*[[:space:],o]exclusive\b'; then
-        item "A held volume cannot be renamed, and \"standby demote\" refuses it. First stop what holds it."
-    fi
-    if uses 'quorumfs/hold-volume|quorumfs mount .*exclusive,wait=30d'; then
-        item "A service is frozen while its machine has no contact. When all members are upgraded, run" \
-            "\"quorumfs service move NAME\" on the machine that runs it. Stop it with \"quorumfs service stop\" from then on."
-    fi
-    if uses 'quorumfs volume-plugin'; then
-        item "The volume plugin refuses a volume that has files on the local disk, or whose files it cannot keep off that disk." \
-            "Run it as root, and read its log after the upgrade."
-        item "Docker shows another path for an exclusive volume, which is read-only while a container uses it. Use \"docker cp\"." \
-            "Podman keeps such a volume until each \"podman volume mount\" has had its \"unmount\"."
-        item "The plugin makes the cluster's mount point and some of its own directories immutable. Read CONTAINERS.md" \
-            "before you delete them or go back."
-        item "A pid file in a container needs \"pid\", \"lock\" or \"lck\" in its name, or an exclusive volume."
-    fi
-    if uses 'quorumfs (init|join|leave)\b'; then
-        item "A new mount point must allow \"chattr +i\", and stays immutable after leave. Run \"chattr -i\" before you reuse it."
-    fi
-    if uses 'quorumfs transfer\b'; then
-        item "The leadership follows a machine that makes nearly all changes. \"quorumfs transfer\" now pins the leader, until" \
-            "that restarts or you run \"quorumfs transfer --unpin\"."
-    fi
-    if uses 'quorumfs member (remove|replace) '; then
-        item "Removing a member that does not answer first scrubs the others, and is refused if damage remains."
-    fi
-    if uses 'quorumfs (volume create .*--parity|volume import|restore)\b' || [ -e /etc/quorumfs/tls/standby ]; then
-        item "A volume with --parity turns parity on when it is created, restored or copied to a standby. To prevent that, run" \
-            "\"quorumfs parity off\" after the upgrade."
-    fi
-    if [ -e /etc/quorumfs/tls/standby ]; then
-        item "A standby keeps snapshots of the volumes that have --no-scheduled-snapshots, which takes more space there."
-    fi
-    if uses 'quorumfs mr '; then
-        item "Some jobs have new rules. Finish running chains, try each scheduled job once, and upgrade all of its hosts together."
+    if uses 'quorumfs transfer .*--unp'; then
+        item "The leadership no longer follows a busy machine. Remove \"quorumfs transfer --unpin\" from your scripts."
     fi
 }
 

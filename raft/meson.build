@@ -103,7 +103,6 @@ raft_sources = files(
   'node/clones.c',
   'node/history.c',
   'node/log_policy.c',
-  'node/lone_writer.c',
   'node/node.c',
   'node/node_data.c',
   'node/node_digest.c',

@@ -155,38 +155,9 @@ int admin_move(struct admin *j, uint64_t id, const char *addr)
     return code;
 }
 
-/* A leader that is asked to transfer the leadership to itself pins it. Any other one hands it over once more. */
-static int pin(struct admin *j, uint64_t id, struct buf *why)
-{
-    int err = ask_leader(j, KV_ADMIN_TRANSFER, id, NULL, why);
-    if (!err) err = ask_leader(j, KV_ADMIN_TRANSFER, id, NULL, why);
-    if (err != -EALREADY)
-        return fail(EXIT_FAILED, "leadership was not transferred to node %llu: another node was elected",
-                    (unsigned long long)id);
-    admin_say(j, id, slice_str("leads"));
-    return EXIT_OK;
-}
-
-int admin_unpin(struct admin *j)
-{
-    struct buf why = {0};
-    const struct node_facts *leader = &j->f.nodes[j->f.leader];
-    const uint64_t id = leader->member.id;
-    /* A leader of the previous release has no pin, and would not understand the request. */
-    int err = leader->status.pinned.known ? ask_leader(j, KV_ADMIN_UNPIN, 0, NULL, &why) : 0, code = EXIT_OK;
-    if (err)
-        code = fail(err == -ETIMEDOUT ? EXIT_UNREACHABLE : EXIT_FAILED, "the leadership was not unpinned: %.*s",
-                    (int)why.n, (const char *)why.p);
-    else
-        admin_say(j, id, slice_str("is not pinned"));
-    buf_free(&why);
-    return code;
-}
-
 int admin_transfer(struct admin *j, uint64_t id)
 {
     struct buf why = {0};
-    const struct node_facts *heir;
     int err = ask_leader(j, KV_ADMIN_TRANSFER, id, NULL, &why);
     int code = EXIT_OK;
     if (err == -EALREADY)
@@ -194,11 +165,13 @@ int admin_transfer(struct admin *j, uint64_t id)
     else if (err)
         code = fail(err == -ETIMEDOUT || err == QE_NOT_LEADER ? EXIT_UNREACHABLE : EXIT_FAILED,
                     "leadership was not transferred: %.*s", (int)why.n, (const char *)why.p);
-    else if (id && (heir = facts_find(&j->f, id)) && heir->answered) {
-        j->f.leader = (int)(heir - j->f.nodes);
-        code = pin(j, id, &why);
-    } else if (!(code = admin_find_leader(j))) {
-        code = pin(j, id ? id : j->f.nodes[j->f.leader].member.id, &why);
+    else if (!(code = admin_find_leader(j))) {
+        uint64_t leads = j->f.nodes[j->f.leader].member.id;
+        if (id && leads != id)
+            code = fail(EXIT_FAILED, "leadership was not transferred to node %llu: node %llu was elected",
+                        (unsigned long long)id, (unsigned long long)leads);
+        else
+            admin_say(j, leads, slice_str("leads"));
     }
     buf_free(&why);
     return code;

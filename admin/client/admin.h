@@ -41,6 +41,5 @@ void admin_say(const struct admin *j, uint64_t id, struct slice what);
 int admin_move(struct admin *j, uint64_t id, const char *addr);
 /* An id of 0 selects the most up-to-date voter. */
 int admin_transfer(struct admin *j, uint64_t id);
-int admin_unpin(struct admin *j);
 
 #endif

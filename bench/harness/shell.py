@@ -31,8 +31,7 @@ from .system import Failure, Process, Settings, System, admit_user, run
 ROWS = {row.name: row for row in [*WORK, *COMMITS]}
 SYSTEMS = {"moosefs": "MooseFS", "default": "Default", "old": "Older, default", "writeback": "Write-back",
            "old-writeback": "Older, write-back"}
-PLACES = {"other": "starts on another host", "same": "starts on the writer's host",
-          "pinned": "is pinned to another host"}
+PLACES = {"other": "is on another host", "same": "is on the writer's host"}
 FILES, FILES_MIN = 300, 25
 CALLS_PER_FILE = 4
 WORST_ROWS = 5
@@ -66,14 +65,13 @@ class Cluster(TcpQuorumfs):
 
 
 class Writer:
-    """A system with a mount. Only `pinned` uses `transfer`, which keeps the leadership from following the writer."""
+    """A system with a mount."""
 
     def __init__(self, system: System, place: str, variables: list[str]) -> None:
         self.system, self.variables = system, variables
-        if isinstance(system, Cluster) and place == "pinned":
+        if isinstance(system, Cluster):
             system.wait_for("the leader on host 1", system.lead_from_first_node)
-        leader = system.leader() if isinstance(system, Cluster) else 1
-        self.host = leader if place == "same" else leader % 3 + 1
+        self.host = 1 if place == "same" else 2
         system.mount(system.point, self.host)
         if isinstance(system, Cluster):
             await_survey(system.point)

@@ -32,15 +32,14 @@ static const char usage[] =
     "  ok-to-stop  exit with 0 if every file stays readable and writes continue without these members, else with 1\n";
 
 static const char transfer_usage[] =
-    "usage: quorumfs transfer [-C CLUSTER] [--identity FILE] [--timeout TIME] [ID | --unpin]\n"
+    "usage: quorumfs transfer [-C CLUSTER] [--identity FILE] [--timeout TIME] [ID]\n"
     "\n"
-    "Transfers leadership to member ID, or to the most up-to-date voter. Writes pause briefly and none is lost.\n"
-    "The new leader is pinned: leadership no longer moves to a machine that makes nearly all changes.\n";
+    "Transfers leadership to member ID, or to the most up-to-date voter. Writes pause briefly and none is lost.\n";
 
 struct member_args {
     const char *spec, *zone;
     uint64_t timeout_ms, wait_ms;
-    bool learner, json, revoke, force, cancel, dry_run, unpin;
+    bool learner, json, revoke, force, cancel, dry_run;
 };
 
 static bool parse_id(const char *text, uint64_t *id) { return parse_u64(text, id) && *id; }
@@ -207,7 +206,6 @@ static int run(struct admin *j, const char *verb, const struct member_args *a, i
         return usage_error("member", "%s needs the number of a member, or its host name", verb);
     if (transfers && argc && !member_text_valid(argv[0]))
         return usage_error("transfer", "'%s' is not a valid member number or host name", argv[0]);
-    if (a->unpin && argc) return usage_error("transfer", "--unpin does not go with a member");
     const char *fault = adds || replaces ? address_fault(addr, false) : NULL;
     if (fault) return usage_error("member", "the address '%s' is not valid: %s", addr, fault);
     if (a->cancel && (a->force || a->revoke)) return usage_error("member", "--cancel does not go with --force or --revoke");
@@ -220,7 +218,7 @@ static int run(struct admin *j, const char *verb, const struct member_args *a, i
     if (replaces) return change(j, a, (struct change_intent){CHANGE_REPLACE, .node = id, .addr = addr, .leaves = old});
     if (promotes) return change(j, a, (struct change_intent){CHANGE_PROMOTE, .node = id});
     if (removes) return change(j, a, (struct change_intent){a->cancel ? CHANGE_CANCEL_REMOVAL : CHANGE_REMOVE, .leaves = id});
-    return a->unpin ? admin_unpin(j) : admin_transfer(j, id);
+    return admin_transfer(j, id);
 }
 
 #define FIELD(member) OPTION_FIELD(struct member_args, member)
@@ -246,11 +244,7 @@ static const struct option_row member_options[] = {
     {"--zone NAME", OPTION_TEXT, FIELD(zone), "check for all members in this zone, or on this machine", .verbs = "ok-to-stop", .once = true},
     {0},
 };
-static const struct option_row transfer_options[] = {
-    COMMON_OPTIONS,
-    {"--unpin", OPTION_ON, FIELD(unpin), "let leadership move to a machine that makes nearly all changes again"},
-    {0},
-};
+static const struct option_row transfer_options[] = {COMMON_OPTIONS, {0}};
 
 static const char notes[] = "The address of one running member is enough for -C.\n"
                             "A member's host name can stand for its id.\n"

@@ -217,7 +217,7 @@ int kv__admin_decode(struct slice in, struct kv__admin_ask *a)
 {
     if (!DECODE_ALL(code_admin, a, in)) return QE_FRAME;
     const enum kv_admin_what what = a->what;
-    if (what < KV_ADMIN_ADD || what > KV_ADMIN_UNPIN) return QE_FRAME;
+    if (what < KV_ADMIN_ADD || what > KV_ADMIN_TRIAL) return QE_FRAME;
     if (a->id == 0 && (what < KV_ADMIN_TRANSFER || what == KV_ADMIN_REMOVE_FORCED || what == KV_ADMIN_TRIAL)) return QE_FRAME;
     if (what == KV_ADMIN_MOVE && (!a->id || !a->addr[0])) return QE_FRAME;
     return what != KV_ADMIN_ADD || a->addr[0] ? 0 : QE_FRAME;

@@ -23,7 +23,6 @@
 #include "kv/server/data/stage.h"
 #include "kv/server/cluster/tunnel.h"
 #include "kv/server/cluster/upgrade.h"
-#include "kv/server/cluster/writer.h"
 #include "kv/server/identities/access.h"
 #include "kv/server/snapshots/delayed.h"
 #include "kv/server/identities/enroll.h"
@@ -268,7 +267,6 @@ static void dispatch(struct kv__conn *c, const struct kv__call *call, const stru
     int denied = kv__access_op(c, op);
     if (denied) refuse_call(c, call, op->code, denied);
     else if (kv__op_level(op) > kv__level(c->server)) on_unsupported(c, call, op->code);
-    else if (kv_is_change(op->code) && kv__writer_takes_lead(c)) kv__send_redirect(c, call->id);
     else if (kv_is_change(op->code)) on_change(c, call, op, bytes);
     else kv__query_start(kv__query_new(c, call, bytes));
 }

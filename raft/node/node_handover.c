@@ -1,10 +1,7 @@
-/* node_handover.c - moves the leadership away from a full disk, a witness, a clone, or a member with bad links, and
- * towards a lone writer (lone_writer.h). */
+/* node_handover.c - moves the leadership away from a full disk, a witness, a clone, or a member with bad links. */
 #include <inttypes.h>
 
-#include "base/address.h"
 #include "raft/handover.h"
-#include "raft/node/lone_writer.h"
 #include "raft/node/node_priv.h"
 #include "raft/stream.h"
 
@@ -12,7 +9,6 @@
 #define HEIR_LAG_ENTRIES   64u
 #define FASTER_TICKS       2u
 #define REACH_TICKS        5u /* The members notice a failure, and a return, some seconds apart. */
-#define AMPLE_BYTES        (UINT64_C(1024) * MIB)
 
 struct node_handover {
     uint64_t term, at;    /* of the last attempt */
@@ -20,9 +16,6 @@ struct node_handover {
     unsigned ticks;       /* consecutive ones at which another member had better links */
     uint64_t forced_term; /* If this node still leads in that term, it steps down. */
     struct backoff pause;
-    struct lone_writer writer;
-    struct timer sample;
-    uint64_t sampled; /* the entry that the timer waits for, or 0 */
 };
 
 static const struct backoff_rule pause_rule = {10 * NS_PER_S, 600 * NS_PER_S, 60 * NS_PER_S};
@@ -186,124 +179,12 @@ static void hand_over_for_links(struct node *n)
     }
 }
 
-/* ---- following a lone writer ---- */
+void node__handover_init(struct node *n) { n->handover = xcalloc(1, sizeof *n->handover); }
 
-/* Returns the only member whose connection comes from the same address, or 0. A wrong guess only costs speed. */
-static uint64_t member_at(const struct node *n, const char *origin)
-{
-    const struct slice host = address_host_part(origin);
-    const struct peer *found = NULL;
-    for (const struct peer *p = n->peers; p < n->peers + n->npeers; p++) {
-        if (!p->used || !p->is_member || !p->in || !slice_eq(address_host_part(p->in->peer), host)) continue;
-        if (found) return 0;
-        found = p;
-    }
-    return found && link_channel_remote(found->link.channel) ? found->member.id : 0;
-}
-
-static bool has_worse_link(struct node *n, uint64_t heir, uint64_t to)
-{
-    return link_is_bad(links_state(n->links, heir, to)) && !link_is_bad(links_state(n->links, n->cfg.id, to));
-}
-
-static bool has_sound_disks(struct node *n, uint64_t member)
-{
-    const struct node_report *report = node_member_report(n, member);
-    if (report->degraded || links_disk_is_slow(n->links, member, clock_now(n->clock))) return false;
-    return report->free_bytes >= min_u64(n->report.free_bytes / 2, AMPLE_BYTES);
-}
-
-/* Returns the member's status if no other rule would take the leadership from it, and NULL otherwise. A member of the
- * previous release would neither keep a pin nor make the clients' pause short. */
-static const struct raft_peer_status *fit_to_follow(struct node *n, const struct raft_status *status, uint64_t id)
-{
-    const struct raft_peer_status *heir = NULL;
-    if (status->role != RAFT_LEADER || status->transferee || status->joint || tried_lately(n)) return NULL;
-    if (log_level(n->log) < LEVEL_0_14) return NULL;
-    for (const struct raft_peer_status *p = status->peers; p < status->peers + status->npeers; p++) {
-        if (p->id == id)
-            heir = p;
-        else if (!p->recent || p->fenced || has_worse_link(n, id, p->id))
-            return NULL;
-    }
-    if (!heir || heir->fenced || !can_relieve_witness(n, heir) || !has_sound_disks(n, id)) return NULL;
-    return node__clones_exist(&node__peer(n, id)->clones, clock_now(n->clock)) ? NULL : heir;
-}
-
-static void on_sample(struct timer *timer)
-{
-    struct node *n = timer->arg;
-    struct node_handover *h = n->handover;
-    struct raft_status status;
-    raft_status(n->core, &status);
-    const struct raft_peer_status *heir = fit_to_follow(n, &status, h->writer.heir);
-    lone_writer_sample(&h->writer, heir && min_u64(heir->match, n->commit) >= h->sampled);
-    h->sampled = 0;
-}
-
-/* The move waits until nothing is in flight. The heir can then campaign at once, and no change has to be repeated. */
-uint64_t node_note_writer(struct node *n, const char *origin)
-{
-    struct node_handover *h = n->handover;
-    struct raft_status status;
-    const uint64_t member = member_at(n, origin), last = log_last(n->log);
-    lone_writer_count(&h->writer, member);
-    if (!member || member != h->writer.heir || h->sampled) return 0;
-    if (!lone_writer_passed(&h->writer)) {
-        h->sampled = last + 1;
-        clock_arm(n->clock, &h->sample, clock_now(n->clock) + LONE_PROMPT_NS);
-        return 0;
-    }
-    raft_status(n->core, &status);
-    const struct raft_peer_status *heir = fit_to_follow(n, &status, member);
-    return heir && heir->match == last && n->applied == last ? member : 0;
-}
-
-void node_follow_writer(struct node *n)
-{
-    const uint64_t heir = lone_writer_move(&n->handover->writer, clock_now(n->clock));
-    trace_info(n->trace,
-               "node %" PRIu64 ": the machine of node %" PRIu64
-               " makes nearly all changes; transferring leadership to it",
-               n->cfg.id, heir);
-    hand_over_to(n, heir);
-}
-
-bool node__handover_has_trial(const struct node *n) { return n->handover->writer.heir != 0; }
-
-void node_pin(struct node *n, bool pinned) { lone_writer_pin(&n->handover->writer, n->cfg.id, pinned); }
-
-bool node_is_pinned(const struct node *n) { return n->role == RAFT_LEADER && n->handover->writer.pinned; }
-
-static void look_for_writer(struct node *n)
-{
-    struct lone_writer *w = &n->handover->writer;
-    struct raft_status status;
-    const uint64_t now = clock_now(n->clock);
-    lone_writer_set_leader(w, n->leader, now);
-    const uint64_t member = lone_writer_tick(w, now);
-    if (!member || n->dead) return;
-    raft_status(n->core, &status);
-    if (fit_to_follow(n, &status, member)) lone_writer_begin_trial(w, member, now);
-}
-
-/* ---- lifetime ---- */
-
-void node__handover_init(struct node *n)
-{
-    n->handover = xcalloc(1, sizeof *n->handover);
-    n->handover->sample = (struct timer){.fire = on_sample, .arg = n};
-}
-
-void node__handover_free(struct node *n)
-{
-    clock_disarm(n->clock, &n->handover->sample);
-    free(n->handover);
-}
+void node__handover_free(struct node *n) { free(n->handover); }
 
 void node__handover_tick(struct node *n)
 {
-    look_for_writer(n);
     if (n->dead || n->role != RAFT_LEADER) {
         n->handover->ticks = 0;
         return;

@@ -30,8 +30,6 @@ void node__link_connected(struct peer *p);
 void node__handover_init(struct node *n);
 void node__handover_free(struct node *n);
 void node__handover_tick(struct node *n);
-/* Whether the leader is timing a follower (lone_writer.h). No entry may be held back meanwhile. */
-bool node__handover_has_trial(const struct node *n);
 /* The member has a second connection under this node's id (clones.h). */
 void node__handover_from_clone(struct node *n, uint64_t challenger);
 

@@ -90,7 +90,7 @@ static bool others_can_commit(const struct peer *p, uint64_t index)
     unsigned voters = 0, prompt = 0, quicker = 0;
     bool competes = false;
     raft_status(n->core, &status);
-    if (status.joint || status.transferee || node__handover_has_trial(n)) return false;
+    if (status.joint || status.transferee) return false;
     for (const struct raft_peer_status *member = status.peers; member < status.peers + status.npeers; member++) {
         if (member->seat != RAFT_VOTING) continue;
         voters++;

@@ -14,7 +14,7 @@ endforeach
 test('sim-lone', executable('test_sim_lone', 'test_sim_lone.c', dependencies: [sim_cluster_dep, cmocka]),
   suite: 'unit', timeout: 600)
 
-test('sim-writer', executable('test_sim_writer', 'test_sim_writer.c', dependencies: [sim_cluster_dep, cmocka]),
+test('sim-transfer', executable('test_sim_transfer', 'test_sim_transfer.c', dependencies: [sim_cluster_dep, cmocka]),
   suite: 'unit', timeout: 600)
 
 test('sim-ssd', executable('test_sim_ssd', 'test_sim_ssd.c', dependencies: [sim_cluster_dep, cmocka]),

@@ -7,7 +7,6 @@
 #include "kv/server/space/lost.h"
 #include "kv/space/place.h"
 #include "kv/server/server.h"
-#include "raft/handover.h"
 #include "raft/trial.h"
 
 #include <stdarg.h>
@@ -70,7 +69,6 @@ static void look_at_transfer(struct kv_server *s, struct kv__admin *a)
         return;
     }
     if (!a->handing && id == s->config.node.id) {
-        node_pin(s->node, true);
         answer(s, a, -EALREADY, "node %llu is already the leader", id);
         return;
     }
@@ -171,9 +169,6 @@ static void look_at(struct kv_server *s, struct kv__admin *a, uint64_t now)
         answer(s, a, 0, "done");
     } else if (!s->leading) {
         answer(s, a, QE_NOT_LEADER, "this node is not the leader");
-    } else if (a->ask.what == KV_ADMIN_UNPIN) {
-        node_pin(s->node, false);
-        answer(s, a, 0, "done");
     } else if (!a->index) {
         try_change(s, a, now);
     } else if (now >= a->deadline) {

@@ -21,7 +21,6 @@
 #include "kv/store/locks/services.h"
 #include "kv/server/locks/locks.h"
 #include "kv/status.h"
-#include "raft/handover.h"
 #include "raft/links.h"
 #include "raft/log/stores/store_change.h"
 #include "raft/reread.h"
@@ -57,7 +56,6 @@ static void consensus(struct kv_server *s, const struct node_status *st, struct 
     STATUS_PUT(out, term, r->term);
     STATUS_PUT(out, leader, r->leader);
     STATUS_PRINT(out, leader_addr, "%s", leader);
-    STATUS_PUT(out, pinned, node_is_pinned(s->node));
     STATUS_PUT(out, commit, r->commit);
     STATUS_PUT(out, applied, r->applied);
     STATUS_PUT(out, persisted, r->persisted);

@@ -184,7 +184,7 @@ bool kv__access_admin(struct kv__conn *c, const struct kv__admin_ask *ask)
         [KV_ADMIN_ADD] = "member add",       [KV_ADMIN_PROMOTE] = "member promote",
         [KV_ADMIN_REMOVE] = "member remove", [KV_ADMIN_REMOVE_FORCED] = "member remove --force",
         [KV_ADMIN_MOVE] = "address",         [KV_ADMIN_TRANSFER] = "transfer",
-        [KV_ADMIN_TRIAL] = "read without",   [KV_ADMIN_UNPIN] = "transfer --unpin"};
+        [KV_ADMIN_TRIAL] = "read without"};
     char action[TEXT_MAX];
     snprintf(action, sizeof action, "%s %llu%s%s", verbs[ask->what], (unsigned long long)ask->id,
              ask->addr[0] ? "=" : "", ask->addr);

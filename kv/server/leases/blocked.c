@@ -64,12 +64,6 @@ static enum obstacle recall_for(const struct kv__query *q)
 
 static bool is_poll(const struct kv__query *q) { return q->op.code == KV_LEASE_POLL || q->op.code == KV_KEPT_POLL; }
 
-bool kv__blocked_waits(const struct kv__conn *c)
-{
-    list_for_each(link, &c->blocked.queries) if (!is_poll(query_of(link))) return true;
-    return !list_empty(&c->blocked.changes);
-}
-
 static bool awaits_resend(const struct kv__query *q)
 {
     struct kv_server *s = q->server;

@@ -60,8 +60,6 @@ void kv__blocked_end_polls(struct kv__conn *c);
 bool kv__blocked_take_query(struct kv__query *q);
 /* Whether a new change must wait for earlier changes of its session. */
 bool kv__blocked_ahead(const struct kv__conn *c, const struct kv__call *call);
-/* Returns whether a call other than a poll is waiting. */
-bool kv__blocked_waits(const struct kv__conn *c);
 /* Keeps a change and proposes it when nothing conflicts with it any more. */
 void kv__blocked_add_change(struct kv__query *q);
 /* Redirects, or for a closed connection drops, all waiting calls. */

@@ -147,13 +147,6 @@ bool kv__locks_is_silent(void *server, uint64_t session)
     return silence_of(s, session).ticks >= SILENT_TICKS && !is_sending(s, session, (SILENT_TICKS - 1) * KV_TICK_NS);
 }
 
-bool kv__locks_have_silent_holder(const struct kv_server *s)
-{
-    for (uint64_t session = 0; kv__lock_next_id(s->store->map, LOCK_ROW_FILE, &session);)
-        if (silence_of(s, session).ticks > 2) return true;
-    return false;
-}
-
 /* The tick after SILENT_TICKS evicts, and a later leader counts from zero. A session may also expire. */
 uint64_t kv__locks_promise_ns(void *server, uint64_t session)
 {

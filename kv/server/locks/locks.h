@@ -17,8 +17,6 @@ void kv__locks_review_query(const struct kv_server *s, struct kv_reply *reply);
 void kv__locks_review_change(const struct kv__conn *c, enum kv_code code, struct kv_reply *reply, struct buf *data);
 /* Returns whether the session would be evicted at once if somebody wanted one of its locks. */
 bool kv__locks_is_silent(void *server, uint64_t session);
-/* Returns whether some mount with locks has missed a poll. A new leader would count its silence from zero. */
-bool kv__locks_have_silent_holder(const struct kv_server *s);
 /* Returns for how long no leader will end the session without its consent. */
 uint64_t kv__locks_promise_ns(void *server, uint64_t session);
 /* Evicts the mounts that block others, with their locks or as in kv__orphans_find_replaced(), and

@@ -13,10 +13,10 @@ install "$("$TOP/tests/real/old/build.sh" 0.14.0)" /usr/bin/quorumfs
 git -C "$TOP" archive 3a0ffabf45c7471b3683fdeb42300872f0989ac1 packaging/systemd | tar -x || skip "0.14.0 is not in the git history"
 sed "/^#FLOOR#/r $TOP/packaging/floor.sh" "$TOP/debian/preinst" >preinst
 installer() { sh preinst upgrade; }
-# hears PATTERN... requires exactly these items, besides those that concern every member with a mount.
+# hears PATTERN... requires exactly these items.
 hears() {
     local pattern
-    set -- "$@" "A full disk keeps" "A program that runs on another" "Listing a volume" "During an outage"
+    said=$(installer 2>&1)
     for pattern in "$@"; do expect 0 "^  - $pattern" installer; done
     [ "$(grep -c '^  - ' <<<"$said")" = $# ] || die "expected $# items, but got: $said"
 }
@@ -45,30 +45,9 @@ while IFS='|' read -r file line pattern; do
     hears "$pattern"
     rm "$file"
 done <<'END'
-/etc/cron.d/night|0 3 * * * root /usr/bin/quorumfs mr run --app wc --input a --output b|Some jobs have new rules
-/var/spool/cron/crontabs/ann|@daily quorumfs mr run --app wc --input a --output b|Some jobs have new rules
-/usr/local/bin/save|quorumfs snapshot create nightly|A snapshot name that both
-/etc/fstab|/etc/quorumfs:/db /srv/old quorumfs noauto,snapshot=nightly 0 0|A snapshot name that both
-/etc/fstab|/etc/quorumfs:/db /srv/db quorumfs noauto,exclusive 0 0|A held volume
-/etc/cron.d/leader|@reboot root quorumfs transfer 2|The leadership follows
-/usr/local/bin/retire|quorumfs member remove host3|Removing a member
-/usr/local/bin/retire|quorumfs leave|A new mount point
-/usr/local/bin/films|quorumfs volume create /films --parity|A volume with --parity
-/usr/local/bin/report|quorumfs volume list --js --time=5s; quorumfs status --json|An abbreviated option .*: --js --time$
+/etc/cron.d/leader|@reboot root quorumfs transfer --unpin|The leadership no longer
+/var/spool/cron/crontabs/ann|@daily quorumfs transfer -C /etc/quorumfs --unpin|The leadership no longer
 END
-echo 'quorumfs undelete /ann' >/usr/local/bin/back
-hears "A snapshot name that both" "undelete shows"
-rm /usr/local/bin/back
-
-say "a service, the volume plugin and a standby"
-enable quorumfs-volume@
-hears "A service is frozen"
-rm /etc/systemd/system/*/quorumfs-volume@.service
-enable quorumfs-volume-plugin
-hears "A held volume" "The volume plugin refuses" "Docker shows another path" "The plugin makes" "A pid file in a container"
-rm /etc/systemd/system/*/quorumfs-volume-plugin.service
-mkdir -p /etc/quorumfs/tls/standby
-hears "A volume with --parity" "A standby keeps"
-rm -r /etc/quorumfs
+echo 'quorumfs transfer 2' >/usr/local/bin/lead
 hears
 QFS=/usr/bin/quorumfs down

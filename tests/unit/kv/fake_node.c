@@ -337,11 +337,7 @@ uint64_t node_room(const struct node *n) { return n->c->disk_full ? 0 : 300000; 
 bool node_majority_has_room(const struct node *n) { return node_room(n) > 0; }
 bool node_hand_over(struct node *n) { return false; }
 bool node_awaits_heir(struct node *n) { return false; }
-uint64_t node_note_writer(struct node *n, const char *origin) { return 0; }
 void node_end_stream(struct node *n) {}
-void node_follow_writer(struct node *n) {}
-void node_pin(struct node *n, bool pinned) {}
-bool node_is_pinned(const struct node *n) { return false; }
 bool node_commits_stall(const struct node *n) { return false; }
 struct links *node_links(struct node *n) { return n->links; }
 bool node_report_age(struct node *n, uint64_t id, uint64_t *seconds) { return false; }

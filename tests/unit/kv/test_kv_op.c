@@ -339,8 +339,7 @@ static void admin_frames_round_trip(void **state)
         {{KV_ADMIN_REMOVE_FORCED, 0, 0, ""}, QE_FRAME},
         {{KV_ADMIN_TRIAL, 4, 0, "7 4096"}, 0},
         {{KV_ADMIN_TRIAL, 0, 0, ""}, QE_FRAME},
-        {{KV_ADMIN_UNPIN, 0, 0, ""}, 0},
-        {{(enum kv_admin_what)(KV_ADMIN_UNPIN + 1), 4, 0, "host:1"}, QE_FRAME},
+        {{(enum kv_admin_what)(KV_ADMIN_TRIAL + 1), 4, 0, "host:1"}, QE_FRAME},
     };
     struct buf b = {0};
     struct kv__admin_ask a;
