@@ -9,8 +9,8 @@
 #include "kv/handover.h"
 #include "mount/mount.h"
 
-#define MOUNT_LEDGER_VERSION 10u /* of all three parts, and of the kinds of FUSE requests to expect */
-#define MOUNT_LEDGER_FLOOR   9u  /* that of the previous release, which is the oldest that can be taken over */
+#define MOUNT_LEDGER_VERSION 11u /* of all three parts, and of the kinds of FUSE requests to expect */
+#define MOUNT_LEDGER_FLOOR   10u /* that of the previous release, which is the oldest that can be taken over */
 #define MOUNT_RESTARTS_MAX   10u
 #define MOUNT_LEDGER_MEMBERS 9u
 

@@ -28,10 +28,7 @@ static void save(struct cache *c, const struct program *p)
         omap_del(c->programs, ORDERED_KEY(p->ino));
 }
 
-/* At a lower level, the store would make a rename wait for that lease. */
-static bool is_supported(const struct cache *c) { return kv_client_level(c->client) >= LEVEL_0_14; }
-
-bool cache__is_running(const struct cache *c, uint64_t ino) { return load(c, ino).starts && is_supported(c); }
+bool cache__is_running(const struct cache *c, uint64_t ino) { return load(c, ino).starts; }
 
 void cache_program_begins(struct cache *c, uint64_t ino)
 {
@@ -61,7 +58,6 @@ static uint64_t secure(struct cache *c, struct program p)
     const struct entry *known = cache__find(c, p.ino);
     if (c->now < p.ask_at) return p.ask_at;
     if (known && known->held != KV_LEASE_NONE) return UINT64_MAX;
-    if (!is_supported(c)) return c->now + RETRY_NS;
     if (c->epoch.state == EPOCH_NONE) cache__epoch_step(c);
     if (c->epoch.state != EPOCH_ACTIVE || (known && known->demand.asking)) return c->now + DELAY_NS;
     struct entry *e = cache__entry(c, p.ino);

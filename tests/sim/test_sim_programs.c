@@ -157,16 +157,6 @@ static void a_start_costs_no_commit(void **state)
     rig_stop(&r);
 }
 
-static void an_older_cluster_delays_no_removal(void **state)
-{
-    struct rig r;
-    const uint64_t ino = start_at(&r, 0, 0, LEVEL_0_13);
-    rig_warm(&r.a, FS_ROOT_INO, "tool");
-    is_allowed(&r.b, write_of(ino));
-    is_allowed(&r.kv, key_change(KV_DELETE, "tool"));
-    rig_stop(&r);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -176,7 +166,6 @@ int main(void)
         cmocka_unit_test(a_silent_mount_loses_the_lease_and_takes_it_again),
         cmocka_unit_test(a_contended_file_is_protected),
         cmocka_unit_test(a_start_costs_no_commit),
-        cmocka_unit_test(an_older_cluster_delays_no_removal),
     };
     cmocka_set_test_filter(getenv("QFS_ONLY"));
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -18,6 +18,10 @@ until_ok 30 grep 'saved /lost+found' point.log
 sh -c 'set -C; echo $$ >point/pid; exec sleep 600' &
 server=$!
 until_ok 10 test -s "$M/pid"
+install /bin/sleep point/sleep
+point/sleep 600 &
+program=$!
+until_ok 10 test "/proc/$program/exe" -ef point/sleep
 exec 5>point/locked 6>point/unlinked 7<point/dir
 printf 12345 >&5
 rm point/unlinked
@@ -38,5 +42,5 @@ chmod +x successor
 ln -sf successor quorumfs
 q mount --upgrade point
 exec 5>&- 6>&- 7<&-
-kill "$server"
+kill "$server" "$program"
 wait

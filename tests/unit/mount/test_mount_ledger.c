@@ -2,7 +2,7 @@
  *
  * The mount of that fixture had the directory "dir" and two files open. "locked" had an flock and a waiter for it, and
  * the other file had been unlinked. A write to "dir/damaged" had been rescued, and no fsync had reported that. A
- * server had a pid file. tests/real/old/make-ledger.sh writes it. */
+ * server had a pid file, and a program was running. tests/real/old/make-ledger.sh writes it. */
 #include <fcntl.h>
 #include <linux/fuse.h>
 #include <setjmp.h>
@@ -123,12 +123,13 @@ static void on_lock_done(struct kv_lock_call *call, int status) {}
 static void check_loaded(struct mount *m)
 {
     const struct node *locked = child_of_root(m, "locked");
-    unsigned unlinked = 0, waiters = 0;
+    unsigned unlinked = 0, waiters = 0, programs = 0;
     assert_int_equal(locked->attr.size, 5);
     assert_true(S_ISDIR(child_of_root(m, "dir")->attr.mode));
     for (uint32_t i = 0; i < m->ledger.count; i++) {
         static struct kv_lock_call call;
         uint64_t id = mount__slot_id(&m->ledger, i);
+        programs += m->ledger.slots[i].kind == SLOT_OPENER && m->ledger.slots[i].executes;
         if (m->ledger.slots[i].kind != SLOT_FILE) continue;
         unlinked += mount__node_find(m, m->ledger.slots[i].target)->owed;
         const struct kv_lock lock = {
@@ -138,6 +139,7 @@ static void check_loaded(struct mount *m)
     }
     assert_int_equal(unlinked, 1);
     assert_int_equal(waiters, 1);
+    assert_int_equal(programs, 1);
 }
 
 static void check_marks(struct mount *m)
@@ -167,7 +169,7 @@ static void test_the_previous_release_loads(void **state)
     mount__locks_start(&m);
     assert_int_equal(m.ledger.head->version, MOUNT_LEDGER_FLOOR);
     assert_false(m.ledger.head->quickstat);
-    assert_int_equal(count_slots(&m.ledger, SLOT_FILE), 3);
+    assert_int_equal(count_slots(&m.ledger, SLOT_FILE), 4);
     assert_int_equal(count_slots(&m.ledger, SLOT_DIRECTORY), 1);
     assert_int_equal(count_slots(&m.ledger, SLOT_PID_FILE), 1);
     assert_int_equal(count_slots(&m.ledger, SLOT_LOCK_RANGE), 2);
