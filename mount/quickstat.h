@@ -51,10 +51,6 @@ void mount__last_known_note(struct mount *m, const struct kv_op *op, const struc
 
 /* ---- quickstat/silence.c ---- */
 
-/* Probes the cluster, with or without the option, and returns whether it has been silent for longer than an election
- * takes. The caller polls it. */
-bool mount__cluster_is_absent(struct mount *m);
-
 /* ---- quickstat/unchecked.c ---- */
 
 /* Both return false unless `id` is the root or a bound directory, or has a refusal waiting (recheck.c). */

@@ -4,20 +4,16 @@
  * take effect. It gets EINTR only after a grace period, so that a leader election fails no call. A caller that the
  * signal kills is released at once.
  *
- * Other programs take EINTR for an absent file: a mirror whose os.walk() is interrupted deletes its copies. A hard
- * mount therefore gives it only after Ctrl-C, or after a SIGTERM during an outage, which would otherwise delay a
- * shutdown. Even that SIGTERM interrupts no request that finds, examines, opens or lists a file. The users of a soft
- * mount expect calls to fail, so SIGALRM, SIGHUP and every SIGTERM interrupt there.
+ * Other programs take EINTR for an absent file, or for the end of one: a mirror whose os.walk() or `while read` is
+ * interrupted deletes its copies. A hard mount therefore gives it only after Ctrl-C. The users of a soft mount expect
+ * calls to fail, so SIGALRM, SIGHUP and SIGTERM interrupt there.
  *
  * The kernel sends one INTERRUPT per request, even if SIGKILL follows later. Interrupted requests are therefore polled
  * until they end. */
 #include "mount/caller/interrupt.h"
 
-#include <linux/fuse.h>
-
 #include "mount/caller/signals.h"
 #include "mount/caller/system_call.h"
-#include "mount/quickstat.h"
 #include "mount/state.h"
 
 #define FIRST_POLL_NS (2 * NS_PER_MS) /* most requests end sooner, which saves reading /proc */
@@ -35,32 +31,10 @@ static void warn_of_hidden_callers(const struct mount *m)
                          "parent of it");
 }
 
-/* The kernel reads ACLs and symbolic links while it follows a path. */
-static bool finds_files(uint32_t opcode)
-{
-    switch (opcode) {
-    case FUSE_LOOKUP:
-    case FUSE_GETATTR:
-    case FUSE_READLINK:
-    case FUSE_GETXATTR:
-    case FUSE_LISTXATTR:
-    case FUSE_OPEN:
-    case FUSE_CREATE:
-    case FUSE_OPENDIR:
-    case FUSE_READDIR:
-    case FUSE_READDIRPLUS:
-        return true;
-    default:
-        return false;
-    }
-}
-
 static bool interrupts(const struct request *r, enum signal_effect effect)
 {
-    struct mount *m = r->m;
-    if (effect == SIGNAL_INTERRUPT || effect == SIGNAL_UNKNOWN) return true;
-    if (m->soft_timeout_ms) return effect == SIGNAL_ROUTINE || effect == SIGNAL_SHUTDOWN;
-    return effect == SIGNAL_SHUTDOWN && !r->interrupt.finds_files && mount__cluster_is_absent(m);
+    if (effect == SIGNAL_ROUTINE) return r->m->soft_timeout_ms != 0;
+    return effect == SIGNAL_INTERRUPT || effect == SIGNAL_UNKNOWN;
 }
 
 static void poll_caller(struct timer *timer)
@@ -97,7 +71,6 @@ static void check_visibility(const struct request *r)
 void mount__interrupt_watch(struct request *r)
 {
     check_visibility(r);
-    r->interrupt.finds_files = finds_files(((const struct fuse_in_header *)r->m->in.mem)->opcode);
     r->interrupt.timer = (struct timer){.fire = poll_caller, .arg = r};
     fuse_req_interrupt_func(r->req, on_interrupt, r);
 }

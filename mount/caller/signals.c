@@ -8,7 +8,7 @@
 static const uint64_t not_fatal_by_default = BIT(SIGCHLD) | BIT(SIGURG) | BIT(SIGWINCH) | BIT(SIGCONT) | BIT(SIGSTOP) |
                                              BIT(SIGTSTP) | BIT(SIGTTIN) | BIT(SIGTTOU);
 static const uint64_t interrupting = BIT(SIGINT) | BIT(SIGQUIT);
-static const uint64_t routine = BIT(SIGALRM) | BIT(SIGHUP);
+static const uint64_t routine = BIT(SIGALRM) | BIT(SIGHUP) | BIT(SIGTERM);
 
 enum signal_effect mount__signal_classify(const struct proc_status *status)
 {
@@ -17,7 +17,6 @@ enum signal_effect mount__signal_classify(const struct proc_status *status)
     /* A debugger can discard any signal except SIGKILL. */
     if (fatal & BIT(SIGKILL) || (fatal && !status->tracer)) return SIGNAL_FATAL;
     if (fatal || pending & interrupting) return SIGNAL_INTERRUPT;
-    if (pending & BIT(SIGTERM)) return SIGNAL_SHUTDOWN;
     return pending & routine ? SIGNAL_ROUTINE : SIGNAL_HARMLESS;
 }
 

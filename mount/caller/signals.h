@@ -6,8 +6,7 @@
 
 enum signal_effect {
     SIGNAL_HARMLESS,  /* none, job control, or a handled signal that programs do not expect to fail file I/O */
-    SIGNAL_ROUTINE,   /* a handled SIGALRM or SIGHUP, which may only drive a progress meter or reopen a log */
-    SIGNAL_SHUTDOWN,  /* a handled SIGTERM, after which a program may still finish its work */
+    SIGNAL_ROUTINE,   /* a handled SIGALRM, SIGHUP or SIGTERM, after which a program may go on with its work */
     SIGNAL_INTERRUPT, /* a handled SIGINT or SIGQUIT, or a fatal signal that a debugger may discard */
     SIGNAL_UNKNOWN,   /* The thread is not visible in /proc. */
     SIGNAL_FATAL,     /* the process terminates as soon as the system call returns */

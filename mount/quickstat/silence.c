@@ -8,9 +8,10 @@ static void on_probed(struct kv_call *call, const struct kv_reply *reply)
     q->silence = (struct silence){0};
 }
 
-static uint64_t measure(struct mount *m)
+uint64_t mount_silence(struct mount *m)
 {
     struct quickstat *q = m->quickstat;
+    if (!m->ledger.head->quickstat) return 0;
     if (q->silence.probing) {
         silence__sample(&q->silence, kv_client_traffic(m->client), clock_now(m->clock));
         return q->silence.length;
@@ -20,7 +21,3 @@ static uint64_t measure(struct mount *m)
     q->silence = silence__begin(kv_client_traffic(m->client), clock_now(m->clock));
     return 0;
 }
-
-uint64_t mount_silence(struct mount *m) { return m->ledger.head->quickstat ? measure(m) : 0; }
-
-bool mount__cluster_is_absent(struct mount *m) { return measure(m) >= SILENCE_ABSENT_NS; }

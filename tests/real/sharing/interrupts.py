@@ -54,7 +54,7 @@ class Interrupts(outage.Blocking):
         for waiter in waiters:
             self.join(waiter)
 
-    def test_sigterm_ends_a_read_in_an_outage_but_finds_every_file(self) -> None:
+    def test_sigterm_ends_no_call_in_an_outage(self) -> None:
         fd = self.open(self.a / "f")
         os.write(fd, b"x")
         os.fsync(fd)
@@ -64,12 +64,14 @@ class Interrupts(outage.Blocking):
         with outage.outage():
             time.sleep(LONGER_THAN_GRACE)
             waiters = [self.call(signal.SIGHUP, lambda: LIBC.pread(fd, buffer, size, start)),
+                       self.call(signal.SIGTERM, lambda: LIBC.pread(fd, buffer, size, start)),
+                       self.call(signal.SIGTERM, lambda: LIBC.fstatfs(fd, buffer)),
                        self.probe(self.a / "f", signal.SIGTERM),
                        self.call(signal.SIGTERM, lambda: LIBC.fstat(fd, buffer)),
                        self.call(signal.SIGTERM, lambda: LIBC.open(b"/proc/self/fd/%d" % fd, os.O_RDONLY)),
                        self.call(signal.SIGTERM, lambda: LIBC.getdents64(directory, buffer, size))]
-            self.join(self.call(signal.SIGTERM, lambda: LIBC.pread(fd, buffer, size, start)), errno.EINTR)
-            time.sleep(1)
+            self.join(self.call(signal.SIGINT, lambda: LIBC.pread(fd, buffer, size, start)), errno.EINTR)
+            time.sleep(LONGER_THAN_GRACE)
             self.assertTrue(all(waiter.is_alive() for waiter in waiters))
         for waiter in waiters:
             self.join(waiter)

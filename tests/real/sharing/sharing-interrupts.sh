@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # limit: 200
-# A handled SIGHUP or SIGTERM does not make a file look absent, and a mount that cannot see its callers warns once.
+# A handled SIGHUP or SIGTERM fails no call, and a mount that cannot see its callers warns once.
 # shellcheck source=tests/real/lib/lib.sh
 . "$TOP/tests/real/lib/lib.sh"
 # shellcheck source=tests/real/lib/sharing.sh

@@ -94,36 +94,19 @@ static int exit_code_of(pid_t pid)
     return WEXITSTATUS(status);
 }
 
-static void test_sigterm_makes_no_file_look_absent(void **state)
-{
-    put("f", "x", 1);
-    standin_stop(s, true);
-    const pid_t finder = start_stat(0, SIGTERM), measurer = fork();
-    if (measurer == 0) {
-        sigaction(SIGTERM, &(struct sigaction){.sa_handler = on_alarm}, NULL);
-        _exit(statfs(standin_point(s, 0), &(struct statfs){0}) ? errno : 0);
-    }
-    assert_true(eventually(standin_pending(s, 0) == 2));
-    usleep(500000);
-    ok(kill(measurer, SIGTERM));
-    assert_int_equal(exit_code_of(measurer), EINTR);
-    usleep(300000);
-    standin_stop(s, false);
-    assert_int_equal(exit_code_of(finder), 0);
-}
-
 /* The second call on the soft mount outlasts the grace period of the calls on the hard mount. */
-static void test_alarm_and_hangup_interrupt_only_a_soft_mount(void **state)
+static void test_routine_signals_interrupt_only_a_soft_mount(void **state)
 {
     unsigned soft = standin_mount(s, &(struct standin_options){.soft_timeout_ms = 60000});
     put("f", "x", 1);
     standin_stop(s, true);
-    const pid_t alarmed = start_stat(0, SIGALRM), reloaded = start_stat(0, SIGHUP);
+    const pid_t alarmed = start_stat(0, SIGALRM), reloaded = start_stat(0, SIGHUP), stopped = start_stat(0, SIGTERM);
     assert_int_equal(exit_code_of(start_stat(soft, SIGALRM)), EINTR);
-    assert_int_equal(exit_code_of(start_stat(soft, SIGHUP)), EINTR);
+    assert_int_equal(exit_code_of(start_stat(soft, SIGTERM)), EINTR);
     standin_stop(s, false);
     assert_int_equal(exit_code_of(alarmed), 0);
     assert_int_equal(exit_code_of(reloaded), 0);
+    assert_int_equal(exit_code_of(stopped), 0);
     standin_unmount(s, soft);
 }
 
@@ -405,8 +388,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         test_of(test_killed_while_waiting), test_of(test_handled_signal),
- test_of(test_sigterm_makes_no_file_look_absent),
-        test_of(test_alarm_and_hangup_interrupt_only_a_soft_mount), test_of(test_soft), test_of(test_soft_list),
+        test_of(test_routine_signals_interrupt_only_a_soft_mount), test_of(test_soft), test_of(test_soft_list),
         test_of(test_unknown_fate), test_of(test_notification_waits_for_a_read), test_of(test_unmount_while_waiting),
         test_of(test_former_holder_cannot_write), test_of(test_mount_that_loses_its_volume_ends),
         test_of(test_unmount_while_open), test_of(test_unmount_where_another_is), test_of(test_bad_points), test_of(test_dead_mount_is_repaired),

@@ -28,7 +28,7 @@ static void test_classification(void **state)
         {SIGNAL_ROUTINE, .process = BIT(SIGALRM), .caught = BIT(SIGALRM)},
         {SIGNAL_ROUTINE, .process = BIT(SIGALRM), .caught = BIT(SIGALRM), .tracer = 7},
         {SIGNAL_ROUTINE, .process = BIT(SIGHUP), .caught = BIT(SIGHUP)},
-        {SIGNAL_SHUTDOWN, .process = BIT(SIGHUP) | BIT(SIGTERM), .caught = BIT(SIGHUP) | BIT(SIGTERM)},
+        {SIGNAL_ROUTINE, .process = BIT(SIGTERM), .caught = BIT(SIGTERM)},
         {SIGNAL_INTERRUPT, .process = BIT(SIGQUIT) | BIT(SIGTERM), .caught = BIT(SIGQUIT) | BIT(SIGTERM)},
         {SIGNAL_FATAL, .process = BIT(SIGHUP)},
         {SIGNAL_FATAL, .process = BIT(SIGALRM)},
