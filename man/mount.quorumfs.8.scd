@@ -229,6 +229,11 @@ If a crash may have lost write-back changes, the log says so, and *fsync* fails 
 was open and for each changed file and directory. The descriptors that wrote return EIO, and those files cannot
 be renamed until they are written again, even after further restarts.
 
+A program must not go on to remove a file whose copy was lost. Every terminal, service or other *setsid*(2) session that
+had unsent changes therefore gets EIO when it removes, renames, truncates or overwrites a file, unless the mount has
+created that file since the crash. Writes through descriptors that were already open go on. This ends for a process when its own *fsync* has failed. It ends for the whole session
+when *sync* _MOUNTPOINT_, run in that session, has failed once. Check your latest copies before you continue.
+
 A mount that was started with *-f* is not restarted. Mounting again at the same path replaces a dead or restarted mount.
 
 For *--upgrade*, programs pause only while the calls in flight end and the new program starts, with an empty cache. No

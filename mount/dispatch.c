@@ -11,6 +11,7 @@
 #include "mount/kernel/checks.h"
 #include "mount/kernel/mappings.h"
 #include "mount/locks.h"
+#include "mount/lost_writers.h"
 #include "mount/pid_file.h"
 #include "mount/quickstat.h"
 
@@ -38,6 +39,7 @@ static void on_done(struct kv_call *call, const struct kv_reply *reply)
     if (reply->status >= 0 && kv_is_change(call->op.code)) {
         r->must_complete = true;
         mount__note_change(r, reply);
+        mount__writers_note(r, reply);
         mount__mappings_changed(r->m, &reply->attr);
     }
     if (!mount__pid_file_reply(r, reply, mount__send)) r->finish(r, reply);
@@ -101,6 +103,7 @@ void mount__send(struct request *r)
     mount__alias_remove(r);
     if (fs_tag_of(r->call.op.ino) == FS_TAG_LIST && is_below_root(m, &r->call.op)) r->call.op.ino |= KV_LIST_OWN;
     int refusal = mount__export_is_refused(r) ? -EACCES : kv_changes_snapshot(&r->call.op);
+    if (!refusal && mount__writers_refuse(r)) refusal = -EIO;
     if (refusal) return on_done(&r->call, &(struct kv_reply){.status = refusal});
     if (mount__export_from_nfs(r) && kv_is_change(r->call.op.code)) return kept_write_through(m->kept, &r->call);
     if (mount__journal_ends(r)) return kept_write_through(m->kept, &r->call);

@@ -43,6 +43,7 @@ struct handle *mount__handle_restore(struct mount *m, uint64_t id)
 {
     struct handle *h = add(m, mount__node_get(m, mount__slot(&m->ledger, id)->target));
     h->id = id;
+    h->is_inherited = true;
     h->node->may_get_pid |= mount__slot(&m->ledger, id)->database.may_get_pid != 0;
     h->node->opens++;
     mount__node_settle(m, h->node);

@@ -15,6 +15,7 @@
 #include "util/now.h"
 #include "util/proc_stat.h"
 #include "util/signals.h"
+#include "util/text.h"
 
 enum { DECIMAL = 10, STAT_TEXT_MAX = 1024 };
 
@@ -57,6 +58,34 @@ void family__children(pid_t process, struct buf *out)
 }
 
 uint32_t family__now(void) { return (uint32_t)(now_ns(CLOCK_BOOTTIME) / NS_PER_S); }
+
+static pid_t outermost_session(pid_t session)
+{
+    struct proc_status leader, parent;
+    while (proc_status(session, &leader) && proc_status(leader.parent, &parent) &&
+           text_word_position("sudo su runuser", parent.name) >= 0) {
+        const pid_t outer = getsid(leader.parent);
+        if (outer < 0 || outer == session) break;
+        session = outer;
+    }
+    return session;
+}
+
+/* Every local change asks, so the results from /proc are kept for up to a second. */
+pid_t family__session(pid_t thread)
+{
+    enum { KEPT = 64 };
+    static _Thread_local struct kept_session {
+        pid_t own, outermost;
+        uint32_t second;
+    } all[KEPT];
+    const pid_t own = thread ? getsid(thread) : 0;
+    if (own <= 0) return 0;
+    struct kept_session *kept = &all[own % KEPT];
+    if (kept->own != own || kept->second != family__now())
+        *kept = (struct kept_session){own, proc_is_own() ? outermost_session(own) : own, family__now()};
+    return kept->outermost;
+}
 
 /* ---- questions that can block ---- */
 

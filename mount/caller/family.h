@@ -18,6 +18,9 @@ bool family__describe(pid_t thread, struct family_member *out);
 bool family__descends_from(pid_t thread, pid_t ancestor);
 /* Appends the u32 ids of the children of all its threads. */
 void family__children(pid_t process, struct buf *out);
+/* Returns the session of setsid(2), or 0 if that is unknown. A session that sudo, su or runuser has begun for its
+ * command counts as that of their caller. */
+pid_t family__session(pid_t thread);
 /* Returns the seconds since the machine has booted, rounded down. */
 uint32_t family__now(void);
 

@@ -3,6 +3,7 @@
 
 #include "mount/caller/thread.h"
 #include "mount/journals.h"
+#include "mount/lost_writers.h"
 #include "mount/ops/ops.h"
 #include "mount/state.h"
 
@@ -32,7 +33,7 @@ static void finish_fsync(struct request *r, const struct kv_reply *reply)
     struct slot *handle = mount__slot(&r->m->ledger, r->fi.fh);
     bool lost = handle->fenced || handle->loss_unreported;
     handle->loss_unreported = false;
-    mount__reply_err(r, lost ? -EIO : reply->status);
+    mount__reply_err(r, mount__writers_synced(r, lost ? -EIO : reply->status));
 }
 
 void mount__op_fsync(fuse_req_t req, fuse_ino_t ino, int data_only, struct fuse_file_info *fi)

@@ -12,6 +12,7 @@
 #include "mount/journals.h"
 #include "mount/kernel/mappings.h"
 #include "mount/locks.h"
+#include "mount/lost_writers.h"
 #include "mount/ops/ops.h"
 #include "mount/pid_file.h"
 #include "util/fatal.h"
@@ -36,6 +37,7 @@ static bool lose_changes(struct mount *m)
     if (lost) {
         head->loss_unreported = true;
         report_to_handles(&m->ledger);
+        mount__writers_lose(&m->ledger);
         trace_error(m->trace, "write-back: the last changes before the crash may be lost; the next fsync fails");
     }
     for (uint32_t i = 0; i < m->ledger.count; i++) {
@@ -154,7 +156,8 @@ static void restore_slots(struct mount *m)
         if (l->slots[i].kind == SLOT_DIRECTORY) l->objects[i] = mount__dir_restore(m, id);
         if (l->slots[i].kind == SLOT_CLOSED || l->slots[i].kind == SLOT_CHANGED) mount__slot_free(l, id);
         if (l->slots[i].kind == SLOT_SYNCED) mount__journal_restore(m, id);
-        if (l->slots[i].kind == SLOT_LOOKUP) mount__slot_free(l, id);
+        if (l->slots[i].kind == SLOT_LOOKUP || l->slots[i].kind == SLOT_WRITER) mount__slot_free(l, id);
+        if (l->slots[i].kind == SLOT_LOST_WRITER || l->slots[i].kind == SLOT_INFORMED) mount__writers_restore(m, id);
     }
     for (uint32_t i = 0; i < l->count; i++)
         if (l->slots[i].kind == SLOT_FORMER_HOLDER || l->slots[i].kind == SLOT_OPENER)

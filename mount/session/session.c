@@ -242,10 +242,11 @@ static void *unmount(void *arg)
 void mount_unmount(struct mount *m)
 {
     m->ledger.head->ending = true;
-    if (m->dead || m->unmounting) return;
+    if (m->dead || m->unmounter) return;
     sigset_t all = signals_all_but_faults(), old;
     pthread_sigmask(SIG_SETMASK, &all, &old);
-    m->unmounting = pthread_create(&m->unmounter, NULL, unmount, m) == 0;
+    pthread_t thread;
+    if (pthread_create(&thread, NULL, unmount, m) == 0) m->unmounter = memcpy(xmalloc(sizeof thread), &thread, sizeof thread);
     pthread_sigmask(SIG_SETMASK, &old, NULL);
 }
 
@@ -270,7 +271,8 @@ void mount_free(struct mount *m)
     mount__locks_free(m);
     mount__owed_free(m);
     if (!m->dead) mount__place_unmount(m->point, m->device, true);
-    if (m->unmounting) pthread_join(m->unmounter, NULL);
+    if (m->unmounter) pthread_join(*m->unmounter, NULL);
+    free(m->unmounter);
     mount__notify_free(m);
     mount__checks_free(m);
     mount__short_reads_free(m);

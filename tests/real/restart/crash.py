@@ -178,6 +178,73 @@ class Restart(Served):
         self.crash_after(lambda: os.truncate(self.top / "temporary", 0))
         self.assert_fails(errno.EIO, os.rename, self.top / "temporary", self.top / "good")
 
+    def shell(self):
+        """Starts a shell with a session of its own. Returns a function that runs a line there and returns its status."""
+        shell = self.start("bash", cwd=self.top, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
+                           start_new_session=True)
+        self.addCleanup(shell.stdin.close)
+        self.addCleanup(shell.stdout.close)
+
+        def run(line):
+            print(f"{{ {line}; }} </dev/null >&2; echo $?", file=shell.stdin, flush=True)
+            return int(shell.stdout.readline())
+
+        return run
+
+    def lose_copy(self, run, copy="cp"):
+        """Leaves the synced files `source` and `dir/old`, and loses a copy that the shell has made."""
+        (self.other / "dir").mkdir(exist_ok=True)
+        for name in "source", "dir/old":
+            (self.other / name).write_text("the only copy")
+        subprocess.check_call(["sync", self.other])
+        self.crash_after(lambda: self.assertEqual(run(f"{copy} source copy"), 0))
+
+    @unittest.skipUnless(WRITEBACK, "needs write-back")
+    def test_a_session_that_lost_changes_destroys_no_older_file(self):
+        run = self.shell()
+        run("set -m")  # Each command has its own process group, as in a terminal.
+        self.lose_copy(run)
+        sync_root = "python3 -c 'import os; os.fsync(os.open(\".\", 0))'"
+        for event in lambda: run(sync_root), self.crash, lambda: self.upgrade().check_returncode():
+            event()
+            for line in ("rm source", "rm -r dir", "mv source moved", "gzip -f source", ": >source", "shred -u source",
+                         "truncate -s 1 source", "sed -i s/only// source", "fallocate -p -l 4 source",
+                         "echo x | dd of=source conv=notrunc", "cp dir/old source", "timeout 60 rm source",
+                         "su -c 'rm source'", "rsync --remove-source-files source dir/"):
+                self.assertNotEqual(run(line), 0, line)
+            for name in "source", "dir/old":
+                self.assertEqual((self.other / name).read_text(), "the only copy")
+        self.assertIn(f"run `sync {self.top}` in that session", self.log())
+        self.assertEqual([run(f"sync {self.top}") for _ in range(2)], [1, 0])
+        self.crash()
+        self.assertEqual(run("rm source"), 0)
+
+    @unittest.skipUnless(WRITEBACK, "needs write-back")
+    def test_a_loss_leaves_other_work_alone(self):
+        run, bystander = self.shell(), self.shell()
+        self.assertEqual(bystander("echo log >log && : >empty && sync log"), 0)
+        self.assertEqual(run("exec 5<>table && echo row >&5 && exec 5<>table && sync table"), 0)
+        self.lose_copy(run, "su -c 'cp \"$0\" \"$1\"' root")
+        for line in ("cat source", "echo more >>log", "echo new >empty", "echo x >&5", "chmod 600 source", "touch source",
+                     "cp source new && cp dir/old new", "sed -i s/only// new", "gzip new && gunzip new.gz",
+                     "mv new newer && rm newer", "ln -s source link && rm link", "cp -r dir tree && rm -r tree",
+                     "tar cf archive dir && truncate -s 1 archive", "setsid -w rm log"):
+            self.assertEqual(run(line), 0, line)
+        self.assertEqual(run("rm source"), 1)
+        self.assertEqual(bystander("mv source moved && : >moved && rm -r moved dir"), 0)
+
+    @unittest.skipUnless(WRITEBACK, "needs write-back")
+    def test_a_failed_fsync_frees_its_process_until_the_next_loss(self):
+        for name in "first", "second":
+            (self.other / name).write_text("the only copy")
+            subprocess.check_call(["sync", self.other])
+            self.crash_after(lambda: shutil.copy(self.top / name, self.top / "copy"))
+            self.assert_fails(errno.EIO, os.unlink, self.top / name)
+            self.assert_fails(errno.EIO, os.fsync, self.open("copy"))
+            self.assertEqual(subprocess.call(["rm", self.top / name]), 1)
+            os.unlink(self.top / name)
+            os.unlink(self.top / "copy")
+
     def test_appends_under_load(self):
         """A failed append may have happened, but only once and before the next one."""
         done, failed, stop = [], [], threading.Event()
