@@ -65,3 +65,17 @@ int lock_list_fetch_keys(struct cli_client *client, uint64_t timeout_ms, struct 
     buf_free(&cursor);
     return status;
 }
+
+int lock_list_fetch_programs(struct cli_client *client, uint64_t timeout_ms, struct buf *entries)
+{
+    struct kv_op op = {.code = KV_PROGRAM_LIST};
+    buf_clear(entries);
+    for (;;) {
+        const size_t begin = entries->n;
+        const int status = cli_call(client, &op, timeout_ms, NULL, entries);
+        if (status < 0 || entries->n == begin) return status == -EOPNOTSUPP ? 0 : status;
+        struct reader in = reader_of(slice_after(buf_slice(entries), begin));
+        for (struct kv_lock_entry entry; kv_lock_entry_next(&in, &entry);) op.off++;
+        if (in.bad) return QE_FRAME;
+    }
+}

@@ -12,5 +12,7 @@ static inline bool lock_is_delegation(const struct kv_lock *lock) { return lock-
 int lock_list_fetch(struct cli_client *client, uint64_t timeout_ms, struct buf *entries);
 /* Fills `locks` for kv_entry_lock_next(). Returns 0 or an error. */
 int lock_list_fetch_keys(struct cli_client *client, uint64_t timeout_ms, struct buf *locks);
+/* The running programs, as entries of file locks. There are none until the cluster has the format level 0.15.0. */
+int lock_list_fetch_programs(struct cli_client *client, uint64_t timeout_ms, struct buf *entries);
 
 #endif

@@ -184,7 +184,8 @@ Each machine has *host*, *state* and *last\_reason*. Its state is *waiting*, *st
 ## locks
 
 The JSON object is *{"locks": [...]}*, with the table's columns in lower case, plus *session* and *inode*. *end* is
-null for EOF, and *path* for an unlinked file. A key's lock has the *pid* 0 and the *name* of its session.
+null for EOF, and *path* for an unlinked file. A key's lock has the *pid* 0 and the *name* of its session. A running
+program has the *pid* 0 too.
 
 ## verify
 

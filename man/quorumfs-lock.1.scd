@@ -44,8 +44,8 @@ the lock was lost.
 ## locks
 
 Lists the holders of file locks on all mounts, and the waiters in queue order. The pid is that on the holder's
-machine. The kind *key* is a lock of *kv serve*, *mount* is an exclusive mount's lock on its volume, and *pid* marks a
-pid file. The state is *unknown* if the mount that manages the file's locks did not report them in time.
+machine. The kind *key* is a lock of *kv serve*, *mount* is an exclusive mount's lock on its volume, *exec* is a
+running program, and *pid* marks a pid file. The state is *unknown* if the mount that manages the file's locks did not report them in time.
 
 # EXAMPLES
 

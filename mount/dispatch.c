@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "mount/caller/caller.h"
+#include "kv/proto/file_effect.h"
 #include "kv/proto/volume_snapshots.h"
 #include "mount/caller/interrupt.h"
 #include "mount/caller/signals.h"
@@ -40,6 +41,7 @@ static void on_done(struct kv_call *call, const struct kv_reply *reply)
         r->must_complete = true;
         mount__note_change(r, reply);
         mount__writers_note(r, reply);
+        if (kv_file_effect_of(&call->op).contents) mount__handle_note_write(r->m, r->fi.fh);
         mount__mappings_changed(r->m, &reply->attr);
     }
     if (!mount__pid_file_reply(r, reply, mount__send)) r->finish(r, reply);

@@ -4,6 +4,7 @@
  * uncommitted data. Kernels before 6.6 refuse shared mappings of such handles. On those kernels a handle that could be
  * mapped uses the page cache, unless it appends or the mount is strict. Read-only handles use it on every kernel if
  * the file is in a snapshot or the mount has -o pagecache. */
+#include "mount/cache/programs.h"
 #include "mount/kernel/caching.h"
 #include "mount/state.h"
 
@@ -48,6 +49,16 @@ struct handle *mount__handle_restore(struct mount *m, uint64_t id)
     h->node->opens++;
     mount__node_settle(m, h->node);
     return h;
+}
+
+void mount__handle_note_write(struct mount *m, uint64_t id)
+{
+    const struct slot *file = mount__slot_find(&m->ledger, id);
+    if (!file || file->kind != SLOT_FILE) return;
+    const struct handle *h = mount__slot_object(&m->ledger, id);
+    if (!h->opener || mount__handle_has_written(m, h)) return;
+    mount__slot(&m->ledger, h->opener)->has_written = true;
+    cache_writer_begins(m->cache, h->node->ino);
 }
 
 void mount__handle_free(struct mount *m, struct handle *h)

@@ -63,7 +63,8 @@ void mount__writers_lose(struct ledger *l)
         const struct slot s = l->slots[i];
         if (s.kind == SLOT_INFORMED) mount__slot_free(l, mount__slot_id(l, i));
         if (s.kind != SLOT_WRITER || s.change <= l->head->committed) continue;
-        mount__slot_new(l, (struct slot){.kind = SLOT_LOST_WRITER, .target = s.target, .listed_at = family__now()}, NULL);
+        mount__slot_new(l, (struct slot){.kind = SLOT_LOST_WRITER, .target = s.target, .listed_at = family__now()},
+                        NULL);
     }
 }
 
@@ -112,11 +113,10 @@ bool mount__writers_refuse(const struct request *r)
 {
     struct mount *m = r->m;
     struct lost_writers *w = m->lost_writers;
-    char name[PROC_NAME_MAX] = "?";
     if (!omap_count(w->sessions) || !(takes_old_name(r) || destroys_old_bytes(r))) return false;
     const pid_t caller = fuse_req_ctx(r->req)->pid;
     if (!is_listed(m, w->sessions, family__session(caller))) return false;
-    if (is_listed(m, w->informed, thread__describe(caller, name))) return false;
+    if (is_listed(m, w->informed, proc_is_own() ? thread__process(caller) : 0)) return false;
     if (w->logged_at != family__now())
         trace_error(m->trace,
                     "write-back: refused to let process %d remove, rename or overwrite a file, because its session may "
@@ -135,7 +135,7 @@ int mount__writers_synced(const struct request *r, int status)
     if (!omap_count(w->sessions) || (status && status != -EIO)) return status;
     const pid_t caller = fuse_req_ctx(r->req)->pid, session = family__session(caller);
     if (!is_listed(m, w->sessions, session)) return status;
-    const pid_t process = thread__describe(caller, name);
+    const pid_t process = proc_is_own() ? thread__describe(caller, name) : 0;
     const bool is_root = r->call.op.ino == m->root.ino || r->call.op.ino == FS_ROOT_INO;
     if (is_root && (!process || strcmp(name, "sync") == 0)) {
         drop(m, w->sessions, (uint64_t)session);
@@ -151,7 +151,8 @@ int mount__writers_synced(const struct request *r, int status)
 void mount__writers_init(struct mount *m)
 {
     m->lost_writers = xmalloc(sizeof *m->lost_writers);
-    *m->lost_writers = (struct lost_writers){.sessions = omap_new(), .informed = omap_new(), .first_created = UINT64_MAX};
+    *m->lost_writers =
+        (struct lost_writers){.sessions = omap_new(), .informed = omap_new(), .first_created = UINT64_MAX};
 }
 
 void mount__writers_free(struct mount *m)

@@ -1,4 +1,5 @@
 /* locks.c - `quorumfs locks`: lists the holders of file locks and their waiters, and the locks on keys. */
+#include "base/scoped.h"
 #include "cli/kv.h"
 #include "cli/lock_list.h"
 #include "cli/options.h"
@@ -16,6 +17,7 @@ static const char usage[] =
     "Lists the file locks of all mounts. The waiters for a file appear in queue order.\n"
     "The kind `mount` is the lock of an exclusive mount on its volume.\n"
     "The kind `pid` is the pid file of a running process, which no other mount can remove or change.\n"
+    "The kind `exec` is a running program, which no other mount can overwrite.\n"
     "The kind `key` is a lock that a session holds through `kv serve`.\n"
     "The state `unknown` means that a mount manages the file's locks and has not reported them.\n";
 
@@ -44,6 +46,8 @@ static const char *state_of(const struct kv_lock *lock)
     return lock->state == KV_LOCK_HELD ? "held" : "waiting";
 }
 
+static const char program_kind[] = "exec";
+
 static const char *kind_of(const struct kv_lock_entry *entry)
 {
     const struct kv_lock *lock = &entry->lock;
@@ -56,7 +60,7 @@ static const char *mode_of(const struct kv_lock *lock) { return lock->type == KV
 
 #define COLUMNS "%-7s  %-5s  %-5s  %10s  %10s  %7s  "
 
-static void print_entry(const struct kv_lock_entry *entry)
+static void print_entry(const struct kv_lock_entry *entry, const char *kind)
 {
     const struct kv_lock *lock = &entry->lock;
     char start[24], end[24] = "EOF", pid[24];
@@ -65,10 +69,10 @@ static void print_entry(const struct kv_lock_entry *entry)
     snprintf(pid, sizeof pid, "%u", lock->pid);
     if (lock_is_delegation(lock))
         printf(COLUMNS, state_of(lock), "-", "-", "-", "-", "-");
-    else if (kv_is_volume_lock(lock))
-        printf(COLUMNS, state_of(lock), kind_of(entry), mode_of(lock), "-", "-", "-");
+    else if (kv_is_volume_lock(lock) || kind == program_kind)
+        printf(COLUMNS, state_of(lock), kind, mode_of(lock), "-", "-", "-");
     else
-        printf(COLUMNS, state_of(lock), kind_of(entry), mode_of(lock), start, end, pid);
+        printf(COLUMNS, state_of(lock), kind, mode_of(lock), start, end, pid);
     kv_print_word(entry->mount, false);
     fputs("  ", stdout);
     if (entry->path.n)
@@ -90,7 +94,7 @@ static void set_text(json_t *object, const char *name, const char *base64_name, 
     free(coded);
 }
 
-static json_t *entry_json(const struct kv_lock_entry *entry)
+static json_t *entry_json(const struct kv_lock_entry *entry, const char *kind)
 {
     const struct kv_lock *lock = &entry->lock;
     json_t *object = json_pack("{ss sI so}", "state", state_of(lock), "inode", (json_int_t)kv_locked_file(entry->ino),
@@ -99,7 +103,7 @@ static json_t *entry_json(const struct kv_lock_entry *entry)
     set_text(object, "mount", "mount_base64", entry->mount);
     if (lock_is_delegation(lock)) return object;
     json_t *end = lock->last == KV_LOCK_EOF ? json_null() : json_integer((json_int_t)lock->last);
-    json_object_update_new(object, json_pack("{ss ss sI so sI}", "kind", kind_of(entry), "mode", mode_of(lock), "start",
+    json_object_update_new(object, json_pack("{ss ss sI so sI}", "kind", kind, "mode", mode_of(lock), "start",
                                              (json_int_t)lock->first, "end", end, "pid", (json_int_t)lock->pid));
     return object;
 }
@@ -125,19 +129,27 @@ static json_t *key_json(const struct kv_entry_lock *lock)
     return object;
 }
 
-static int print_entries(struct slice entries, struct slice keys, bool json)
+/* Without a JSON list, it prints the entries. */
+static void add_entries(struct slice entries, bool are_programs, json_t *list)
 {
     struct reader r = reader_of(entries);
+    for (struct kv_lock_entry entry; kv_lock_entry_next(&r, &entry);) {
+        const char *kind = are_programs ? program_kind : kind_of(&entry);
+        if (entry.lock.state == KV_LOCK_GRANTED) continue;
+        if (list)
+            json_array_append_new(list, entry_json(&entry, kind));
+        else
+            print_entry(&entry, kind);
+    }
+}
+
+static int print_entries(struct slice entries, struct slice programs, struct slice keys, bool json)
+{
+    struct reader r = reader_of(keys);
     json_t *list = json ? json_array() : NULL;
     if (!json) printf(COLUMNS "MOUNT  PATH\n", "STATE", "KIND", "MODE", "START", "END", "PID");
-    for (struct kv_lock_entry entry; kv_lock_entry_next(&r, &entry);) {
-        if (entry.lock.state == KV_LOCK_GRANTED) continue;
-        if (json)
-            json_array_append_new(list, entry_json(&entry));
-        else
-            print_entry(&entry);
-    }
-    r = reader_of(keys);
+    add_entries(entries, false, list);
+    add_entries(programs, true, list);
     for (struct kv_entry_lock lock; kv_entry_lock_next(&r, &lock);) {
         if (json)
             json_array_append_new(list, key_json(&lock));
@@ -159,15 +171,14 @@ static int explain(int err)
 static int list_locks(const struct cluster *cluster, uint64_t timeout_ms, bool json)
 {
     struct cli_client client;
-    struct buf entries = {0}, keys = {0};
+    SCOPED_BUF entries = {0}, programs = {0}, keys = {0};
     cli_client_open(&client, cluster, "locks");
     int status = lock_list_fetch(&client, timeout_ms, &entries);
+    if (status >= 0) status = lock_list_fetch_programs(&client, timeout_ms, &programs);
     if (status >= 0) status = lock_list_fetch_keys(&client, timeout_ms, &keys);
     cli_client_close(&client);
-    int code = status < 0 ? explain(status) : print_entries(buf_slice(&entries), buf_slice(&keys), json);
-    buf_free(&keys);
-    buf_free(&entries);
-    return code;
+    if (status < 0) return explain(status);
+    return print_entries(buf_slice(&entries), buf_slice(&programs), buf_slice(&keys), json);
 }
 
 int cmd_locks(int argc, char **argv)

@@ -97,7 +97,7 @@ static size_t cost_of(const struct kv__query *q)
     if (q->op.code == KV_SNAPSHOT_READ || q->op.code == KV_SNAPSHOT_SCAN) return min_u64(q->op.len, KV_DATA_MAX) + 1;
     if (q->op.code == KV_DELTA_READ) return min_u64(q->op.len, KV_DATA_MAX) + 1;
     if (q->op.code == KV_SESSIONS || q->op.code == KV_LOCK_LIST || q->op.code == KV_SNAPSHOT_LIST) return KV_PAGE_MAX;
-    if (q->op.code == KV_VSNAP_LIST || q->op.code == KV_VSNAP_VOLUMES) return KV_PAGE_MAX;
+    if (q->op.code == KV_VSNAP_LIST || q->op.code == KV_VSNAP_VOLUMES || q->op.code == KV_PROGRAM_LIST) return KV_PAGE_MAX;
     if (q->op.code == KV_DELTA || q->op.code == KV_DELTA_HASH || q->op.code == KV_SNAPSHOT_DIFF) return KV_PAGE_MAX;
     if (q->op.code == KV_LEASE_PAGE) return min_u64(q->op.len, KV_LEASE_PAGE_MAX) * FS_NAME_MAX + 1;
     if (q->op.code == KV_READDIR) return min_u64(q->op.len, KV_PAGE_MAX) + 1;

@@ -177,7 +177,7 @@ struct cache *cache_new(struct clock *clock, struct kv_client *client, const str
     c->replica = kv_replica_new();
     c->fs = kv_replica_fs(c->replica);
     c->current_names = omap_new();
-    c->programs = omap_new();
+    cache__programs_init(c);
     c->snapshots = cache__snapshots_new(client, config->bytes / SNAPSHOT_SHARE);
     c->leases.limit = KV_LEASES_MAX;
     c->scans.reads = xcalloc(1, sizeof *c->scans.reads);
@@ -205,6 +205,7 @@ void cache_retire(struct cache *c)
     cache__snapshots_clear(c->snapshots);
     if (c->epoch.state == EPOCH_OPENING) kv_cancel(c->client, &c->epoch.open);
     if (c->epoch.polling) kv_cancel(c->client, &c->epoch.poll);
+    cache__programs_retire(c);
     c->epoch.state = EPOCH_NONE;
     cache__invalidate_all(cache__enter(c));
     cache__wake(c);
@@ -224,7 +225,7 @@ void cache_free(struct cache *c)
     cache__entries_free(&c->entries);
     buf_free(&c->leases.tight);
     omap_free(c->current_names);
-    omap_free(c->programs);
+    cache__programs_free(c);
     loans_free(c->kernel.names);
     free(c->kernel.searches);
     free(c->scans.reads);

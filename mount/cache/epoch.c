@@ -8,6 +8,7 @@
  *
  * Grants, returns, chunks and synchronous changes are numbered in one session, so the mount and the store see them
  * in the same order. */
+#include "mount/cache/programs.h"
 #include "mount/cache/state.h"
 #include "kv/proto/tight.h"
 
@@ -67,6 +68,7 @@ static void send_poll(struct cache *c)
     epoch->poll = (struct kv_call){.op = {.code = KV_LEASE_POLL, .off = epoch->id}, .done = on_polled, .arg = c};
     epoch->poll.op.flags = kv_tight_tag(buf_slice(&c->leases.tight)) | (urgent ? KV_LEASE_NO_WAIT : 0);
     kv_call(c->client, &epoch->poll);
+    cache__programs_report(c);
 }
 
 static void on_opened(struct kv_call *call, const struct kv_reply *reply)

@@ -4,7 +4,12 @@
  * inodes until the reply brings their new rows: other clients can see the change before that, so the cache must not
  * answer for those inodes in the meantime. A change that meets another mount's lease fails without effect, waits for
  * the recall with LEASE_WAIT, and is sent again. */
+#include "base/scoped.h"
 #include "mount/cache/request.h"
+
+#include "kv/proto/file_effect.h"
+#include "kv/proto/programs.h"
+#include "mount/cache/programs.h"
 
 /* ---- new files ----
  *
@@ -155,18 +160,37 @@ static void on_recalled(struct kv_call *call, const struct kv_reply *reply)
     }
 }
 
+/* A writer that came before the program goes on (programs.h). Returns whether it has taken the request over. */
+static bool outlast_program(struct request *r, const struct kv_reply *reply)
+{
+    SCOPED_BUF bytes = {0};
+    const uint64_t ino = kv_file_effect_of(&r->op).ino;
+    if (reply->status != -ETXTBSY || r->abandoned || !cache__is_being_written(r->cache, ino)) return false;
+    const struct kv_op awaited = kv_wait_for_programs(ino, KV_WAIT_ENDS_PROGRAMS);
+    cache__request_unpin(r);
+    kv_op_encode(&awaited, &bytes, NULL);
+    send_op(r, &(struct kv_op){.code = KV_LEASE_WAIT, .data = buf_slice(&bytes)}, on_recalled);
+    return true;
+}
+
+static void on_awaited(struct kv_call *call, const struct kv_reply *reply)
+{
+    struct request *r = call->arg;
+    cache__enter(r->cache);
+    if (!outlast_program(r, reply)) on_recalled(call, reply);
+}
+
 static void await_recall(struct request *r)
 {
     struct kv_op outline = r->op;
-    struct buf bytes = {0};
+    SCOPED_BUF bytes = {0};
     r->cache->stats.conflicts++;
     for (unsigned i = 0; i < r->pinned.n; i++)
         cache__note_missed(r->cache, r->pinned.entry[i], KV_LEASE_EXCLUSIVE, CONTENTION_RECALL);
     cache__request_unpin(r);
     outline.data = (struct slice){0};
     kv_op_encode(&outline, &bytes, NULL);
-    send_op(r, &(struct kv_op){.code = KV_LEASE_WAIT, .data = buf_slice(&bytes)}, on_recalled);
-    buf_free(&bytes);
+    send_op(r, &(struct kv_op){.code = KV_LEASE_WAIT, .data = buf_slice(&bytes)}, on_awaited);
 }
 
 /* A program can go on using a renamed file or directory without looking it up, and a rescue needs its path. */
@@ -249,6 +273,7 @@ static void on_reply(struct kv_call *call, const struct kv_reply *reply)
         await_recall(r);
         return;
     }
+    if (outlast_program(r, reply)) return;
     struct kv_reply completed;
     if (r->op.code == KV_GETATTR) reply = complete_getattr(r, reply, &completed);
     if (r->overtakes) {
@@ -283,6 +308,7 @@ static void on_uncached_reply(struct kv_call *call, const struct kv_reply *reply
     cache__request_end_turn(r, reply->status >= 0 && (r->op.code == KV_WRITE || r->op.code == KV_CREATE));
     r->in_flight = false;
     if (reply->status == QE_LEASED && !r->abandoned) return await_recall(r); /* The session has had a lease. */
+    if (outlast_program(r, reply)) return;
     r->user->session = call->session;
     r->user->seq = call->seq;
     cache__request_finish(r, reply);

@@ -214,6 +214,8 @@ static void answer_recall(struct cache *c, const struct kv_lease_request *recall
         c->stats.recalls++;
         cache__release(c, e, KV_LEASE_NONE);
     }
+    if (e && e->held == KV_LEASE_NAME && recall->level == KV_LEASE_NONE && cache__program_yields(c, e->ino))
+        cache__release(c, e, KV_LEASE_NONE);
     /* The leader repeats a recall until the return has been applied. */
     if (!e || e->level <= recall->level) return;
     uint64_t cost = cache__stream_recall_ns(c);
@@ -278,5 +280,5 @@ void cache__release_epoch(struct cache *c)
         cache__hold(c, e, KV_LEASE_NONE);
         e->demand.withdrawn = e->demand.asking;
     }
-    if (omap_count(c->programs)) cache__tick_by(c, 0);
+    cache__programs_recheck(c);
 }

@@ -214,7 +214,7 @@ struct cache {
     struct fs *fs;
     struct entries entries;
     struct omap *current_names; /* (directory, first name) to the last name of a range (listing.c) */
-    struct omap *programs;      /* the running ones, by inode (programs.c) */
+    struct cache_programs *programs;
     struct scans scans;
     struct cache_snapshots *snapshots;
     struct ranges data;

@@ -166,6 +166,7 @@ static void restore_slots(struct mount *m)
     {
         const struct handle *h = container_of(link, struct handle, link);
         if (mount__handle_executes(m, h)) cache_program_begins(m->cache, h->node->ino);
+        if (mount__handle_has_written(m, h)) cache_writer_begins(m->cache, h->node->ino);
     }
 }
 

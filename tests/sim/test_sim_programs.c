@@ -1,9 +1,11 @@
 /* A program that runs from mount A cannot be overwritten by mount B or by a key/value client. */
+#include "base/scoped.h"
 #include "tests/sim/cache_rig.h"
 
 #include <stdlib.h>
 #include <sys/stat.h>
 
+#include "kv/proto/programs.h"
 #include "mount/cache/programs.h"
 
 #define ROOMY (64ULL * MIB)
@@ -157,6 +159,79 @@ static void a_start_costs_no_commit(void **state)
     rig_stop(&r);
 }
 
+static void a_writer_that_came_first_goes_on(void **state)
+{
+    for (unsigned i = 0; i < MODES * MODES; i++) {
+        struct rig r;
+        const uint64_t ino = start_at(&r, i / MODES, i % MODES, LEVEL_NEWEST);
+        const uint64_t other = rig_make(&r.kv, FS_ROOT_INO, "other", S_IFREG);
+        rig_append(&r.a, other, "more");
+        cache_writer_begins(r.b.cache, ino);
+        for (unsigned n = 0; n < 20; n++) {
+            is_allowed(&r.b, write_of(ino));
+            sim_sleep(r.cluster, 300);
+            is_allowed(&r.b, (struct kv_op){.code = KV_COPY_RANGE, .ino = other, .ino2 = ino, .off2 = 4, .len = 4});
+            if (n % 4 == 0) assert_string_equal(rig_read(&r.a, ino), "new!more");
+        }
+        cache_writer_ends(r.b.cache, ino);
+        sim_sleep(r.cluster, 4000);
+        is_refused(&r.b, write_of(ino));
+        rig_stop(&r);
+    }
+}
+
+static int open_for_writing(struct party *p, uint64_t ino)
+{
+    SCOPED_BUF bytes = {0};
+    const struct kv_op awaited = kv_wait_for_programs(ino, KV_WAIT_ONLY_PROGRAMS);
+    kv_op_encode(&awaited, &bytes, NULL);
+    return rig_call(p, (struct kv_op){.code = KV_LEASE_WAIT, .data = buf_slice(&bytes)});
+}
+
+static void an_open_recalls_only_a_program(void **state)
+{
+    struct rig r;
+    const uint64_t ino = start(&r);
+    cache_program_ends(r.a.cache, ino);
+    rig_warm(&r.a, FS_ROOT_INO, "tool");
+    rig_warm(&r.b, FS_ROOT_INO, "tool");
+    const uint64_t recalls_of_a = cache_stats(r.a.cache).recalls, recalls_of_b = cache_stats(r.b.cache).recalls;
+    assert_int_equal(open_for_writing(&r.kv, ino), 0);
+    assert_int_equal(cache_stats(r.a.cache).recalls, recalls_of_a);
+    cache_program_begins(r.a.cache, ino);
+    sim_sleep(r.cluster, 50);
+    assert_int_equal(open_for_writing(&r.kv, ino), -ETXTBSY);
+    assert_int_equal(cache_stats(r.b.cache).recalls, recalls_of_b);
+    rig_stop(&r);
+}
+
+/* Returns the inode of the only program after the first `skip`, or 0. */
+static uint64_t listed_program(struct rig *r, uint64_t skip)
+{
+    struct kv_lock_entry entry = {0};
+    assert_int_equal(rig_call(&r->kv, (struct kv_op){.code = KV_PROGRAM_LIST, .off = skip}), 0);
+    struct reader in = reader_of(r->kv.reply.data);
+    if (!kv_lock_entry_next(&in, &entry)) return 0;
+    assert_true(reader_done(&in) && slice_eq(entry.path, slice_str("tool")));
+    assert_int_equal(entry.lock.session, kv_client_session(r->a.client));
+    return entry.ino;
+}
+
+static void every_leader_lists_the_programs(void **state)
+{
+    struct rig r;
+    const uint64_t ino = start(&r);
+    assert_int_equal(listed_program(&r, 0), ino);
+    assert_int_equal(listed_program(&r, 1), 0);
+    sim_server_stop(r.cluster, (unsigned)sim_leader(r.cluster));
+    sim_sleep(r.cluster, 5000);
+    assert_int_equal(listed_program(&r, 0), ino);
+    cache_program_ends(r.a.cache, ino);
+    sim_sleep(r.cluster, 50);
+    assert_int_equal(listed_program(&r, 0), 0);
+    rig_stop(&r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -166,6 +241,9 @@ int main(void)
         cmocka_unit_test(a_silent_mount_loses_the_lease_and_takes_it_again),
         cmocka_unit_test(a_contended_file_is_protected),
         cmocka_unit_test(a_start_costs_no_commit),
+        cmocka_unit_test(a_writer_that_came_first_goes_on),
+        cmocka_unit_test(an_open_recalls_only_a_program),
+        cmocka_unit_test(every_leader_lists_the_programs),
     };
     cmocka_set_test_filter(getenv("QFS_ONLY"));
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -64,7 +64,7 @@ PUBLIC = ("admin/backup/undelete/choice.h admin/backup/undelete/mounted.h admin/
           "kv/proto/volume_changes.h kv/proto/volume_snapshots.h base/omap_count.h fs/snapshots/of_volume.h "
           "kv/proto/volume_options.h "
           "kv/proto/scan.h kv/proto/standby.h kv/proto/tight.h kv/proto/vouch.h kv/reader.h kv/space/removal.h "
-          "kv/proto/zone.h kv/space/zone_risk.h "
+          "kv/proto/programs.h kv/proto/zone.h kv/space/zone_risk.h "
           "kv/space/safety.h kv/space/shortage.h kv/status.h mount/activity.h mount/lock_lease.h "
           "mount/exclusive.h mount/slow_links.h "
           "mount/ops/ops_quota.h mount/proc_status.h mount/restart.h mr/settings.h mr/text.h mr/tls.h "

@@ -261,7 +261,7 @@ static void count(struct kv__conn *c, enum status_client_counter counter, uint64
 static bool is_housekeeping(enum kv_code code)
 {
     return code == KV_LEASE_POLL || code == KV_LOCK_POLL || code == KV_FEED_POLL || code == KV_OWED ||
-           code == KV_SESSION_OPEN || code == KV_SESSION_KEEP || code == KV_SESSION_CLOSE;
+           code == KV_SESSION_OPEN || code == KV_SESSION_KEEP || code == KV_SESSION_CLOSE || code == KV_LEASE_PROGRAMS;
 }
 
 static void count_operation(struct kv__conn *c, const struct kv_op *op)

@@ -2,6 +2,7 @@
  *
  * Nothing records what a call is waiting for. A review computes its conflicts again, because returning one lease can
  * change where a path leads. */
+#include "kv/proto/programs.h"
 #include "kv/server/cluster/clients.h"
 #include "kv/server/space/memory.h"
 #include "kv/server/space/refusals.h"
@@ -32,11 +33,35 @@ static void review_by(struct kv_server *s, uint64_t at)
     clock_arm(s->clock, &s->review->timer, at);
 }
 
+struct program_wait {
+    struct kv_server *server;
+    enum kv_program_wait how;
+    kv__conflict_fn *report;
+    void *ctx;
+    bool found;
+};
+
+static void filter_conflict(void *ctx, const struct kv__conflict *conflict)
+{
+    struct program_wait *w = ctx;
+    struct kv__conflict lease = *conflict;
+    if (w->how == KV_WAIT_ONLY_PROGRAMS && !kv__is_program(&lease) && !kv__leases_runs(w->server, &lease)) return;
+    if (w->how == KV_WAIT_ENDS_PROGRAMS && kv__is_program(&lease)) lease.keep = KV_LEASE_NONE;
+    w->found = true;
+    if (w->report) w->report(w->ctx, &lease);
+}
+
+/* Below level 0.15.0 no mount reports its programs, so only a recall finds them. */
 static bool conflicts(const struct kv__query *q, kv__conflict_fn *report, void *ctx)
 {
+    const struct kv__store *st = q->server->store;
     struct kv_op awaited;
     bool waits = q->op.code == KV_LEASE_WAIT && kv_op_decode(q->op.data, &awaited) == 0;
-    return kv__conflicts(q->server->store, q->call.session, waits ? &awaited : &q->op, report, ctx);
+    if (!waits || awaited.code != KV_WRITE || st->level < LEVEL_0_15)
+        return kv__conflicts(st, q->call.session, waits ? &awaited : &q->op, report, ctx);
+    struct program_wait w = {.server = q->server, .how = awaited.flags, .report = report, .ctx = ctx};
+    kv__conflicts(st, q->call.session, &awaited, filter_conflict, &w);
+    return w.found;
 }
 
 enum obstacle { OBSTACLE_NONE, OBSTACLE_LEASE, OBSTACLE_PROGRAM };
@@ -114,6 +139,10 @@ static struct kv__query *unpark(struct list *link)
 bool kv__blocked_take_query(struct kv__query *q)
 {
     struct kv__conn *c = q->conn;
+    if (q->op.code == KV_LEASE_PROGRAMS || q->op.code == KV_PROGRAM_LIST) {
+        kv__leases_programs(q);
+        return true;
+    }
     if (q->op.code == KV_LEASE_POLL) {
         if (kv__leases_poll(q)) return true;
     } else if (q->op.code == KV_LEASE_WAIT && !q->poll_until && clock_now(q->server->clock) < c->applicant.retry_at) {

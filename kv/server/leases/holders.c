@@ -2,6 +2,9 @@
  *
  * Safety rests on one rule: the leader proposes a revocation only when the last renewal has run out, with a margin for
  * clock drift, and it does not renew that epoch afterwards. */
+#include "base/scoped.h"
+#include "kv/lock/table.h"
+#include "kv/proto/programs.h"
 #include "kv/proto/tight.h"
 #include "kv/server/cluster/clients.h"
 #include "kv/server/space/memory.h"
@@ -37,6 +40,7 @@ struct holder {
     bool writeback, fenced;
     enum kv_lease revoked; /* the highest level whose revocation has been proposed */
     struct buf recalls;    /* not delivered yet */
+    struct buf programs;   /* of its last LEASE_PROGRAMS */
 };
 
 static struct holder *find(struct kv_server *s, uint64_t epoch)
@@ -73,6 +77,7 @@ static void forget(struct holder *h)
 {
     list_remove(&h->link);
     buf_free(&h->recalls);
+    buf_free(&h->programs);
     free(h);
 }
 
@@ -211,6 +216,71 @@ struct slice kv__leases_time(struct kv_server *s)
     buf_clear(&s->leases->scratch);
     kv_lease_renewal_encode(&(struct kv_lease_renewal){.wall = kv__wall_now(s)}, &s->leases->scratch);
     return buf_slice(&s->leases->scratch);
+}
+
+/* ---- running programs ---- */
+
+static int note_programs(const struct kv__query *q)
+{
+    struct holder *h = renewable(q->server, q->call.session);
+    if (q->op.data.n % sizeof(uint64_t) || q->op.data.n > KV_PROGRAMS_MAX * sizeof(uint64_t)) return -EINVAL;
+    if (!h || h->epoch != q->op.off) return -ESTALE;
+    buf_free(&h->programs);
+    put_bytes(&h->programs, q->op.data);
+    return 0;
+}
+
+static bool keep_first_path(void *path, struct slice key)
+{
+    put_bytes(path, key);
+    return false;
+}
+
+static void list_program(const struct kv__store *st, uint64_t session, uint64_t ino, struct buf *page)
+{
+    SCOPED_BUF path = {0};
+    struct kv__session mount = {0};
+    fs_keys(&st->fs, ino, keep_first_path, &path);
+    kv__session_load(st->map, session, &mount);
+    const struct kv_lock lock = {.session = session, .last = KV_LOCK_EOF, .type = KV_LOCK_SHARED};
+    kv__lock_entry_encode(&(struct kv_lock_entry){ino, lock, buf_slice(&path), slice_of(mount.name, mount.name_n)},
+                          page);
+}
+
+/* A file is busy only while it is leased, so a mount cannot list a file that it may not use. */
+static void list_programs(struct kv_server *s, uint64_t skip, struct buf *page)
+{
+    const struct kv__store *st = s->store;
+    uint64_t count = 0;
+    list_for_each(link, &s->leases->holders)
+    {
+        const struct holder *h = container_of(link, struct holder, link);
+        struct kv__holder row;
+        if (!h->programs.n || !kv__holder_load(st->map, h->session, &row) || row.epoch != h->epoch || row.expired)
+            continue;
+        for (struct reader in = reader_of(buf_slice(&h->programs)); page->n < KV_PAGE_MAX && reader_left(&in);) {
+            const uint64_t ino = get_u64(&in);
+            if (kv__lease_get(st->map, &row, ino) != KV_LEASE_NONE && count++ >= skip)
+                list_program(st, row.session, ino, page);
+        }
+    }
+}
+
+void kv__leases_programs(struct kv__query *q)
+{
+    SCOPED_BUF page = {0};
+    const int status = q->op.code == KV_LEASE_PROGRAMS ? note_programs(q) : 0;
+    if (q->op.code == KV_PROGRAM_LIST) list_programs(q->server, q->op.off, &page);
+    kv__query_answer(
+        q, &(struct kv_reply){.status = status, .data = buf_slice(&page), .index = q->server->store->local.as_of});
+}
+
+bool kv__leases_runs(struct kv_server *s, const struct kv__conflict *lease)
+{
+    const struct holder *h = find(s, lease->epoch);
+    for (size_t at = 0; h && at < h->programs.n; at += sizeof(uint64_t))
+        if (load_u64(h->programs.p + at) == lease->ino) return true;
+    return false;
 }
 
 /* ---- recalls and revocations ---- */

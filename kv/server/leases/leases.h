@@ -37,6 +37,10 @@ uint64_t kv__leases_recall(struct kv_server *s, const struct kv__conflict *confl
 bool kv__leases_have_recalls(struct kv_server *s, uint64_t epoch);
 /* Answers a LEASE_POLL, or returns false if it should wait until q->poll_until. */
 bool kv__leases_poll(struct kv__query *q);
+/* Answers a LEASE_PROGRAMS or a PROGRAM_LIST. */
+void kv__leases_programs(struct kv__query *q);
+/* Whether the holder has reported that it runs the file. */
+bool kv__leases_runs(struct kv_server *s, const struct kv__conflict *lease);
 /* The kv_reply.update of the change whose outcome is being reported; empty unless its session holds leases. */
 struct slice kv__leases_update(const struct kv__conn *c);
 /* Returns whether every holder of exclusive leases is known to have the current list of kv/proto/tight.h. */

@@ -179,7 +179,7 @@ class Restart(Served):
         self.assert_fails(errno.EIO, os.rename, self.top / "temporary", self.top / "good")
 
     def shell(self):
-        """Starts a shell with a session of its own. Returns a function that runs a line there and returns its status."""
+        """Starts a shell in a new session. Returns a function that runs a line there and returns its status."""
         shell = self.start("bash", cwd=self.top, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
                            start_new_session=True)
         self.addCleanup(shell.stdin.close)
@@ -225,7 +225,8 @@ class Restart(Served):
         self.assertEqual(bystander("echo log >log && : >empty && sync log"), 0)
         self.assertEqual(run("exec 5<>table && echo row >&5 && exec 5<>table && sync table"), 0)
         self.lose_copy(run, "su -c 'cp \"$0\" \"$1\"' root")
-        for line in ("cat source", "echo more >>log", "echo new >empty", "echo x >&5", "chmod 600 source", "touch source",
+        for line in ("cat source", "echo more >>log", "echo new >empty", "echo x >&5", "chmod 600 source",
+                     "touch source",
                      "cp source new && cp dir/old new", "sed -i s/only// new", "gzip new && gunzip new.gz",
                      "mv new newer && rm newer", "ln -s source link && rm link", "cp -r dir tree && rm -r tree",
                      "tar cf archive dir && truncate -s 1 archive", "setsid -w rm log"):

@@ -31,6 +31,8 @@ done
 expect 1 'program that runs' kv put --in-place sleep x
 expect 1 'program that runs.*delete the key' kv append sleep x
 cmp "$SLEEP" a/sleep
+expect 0 "^held +exec +read .*:$WORK/a  sleep$" q locks -C "$D"
+q locks -C "$D" --json | grep '"kind": "exec"'
 
 say "its attributes and names can change"
 chmod 700 "$M/sleep"
@@ -48,6 +50,7 @@ until_ok 10 sh -c "! (: >>$M/sleep)"
 is_busy
 stop
 until_ok 5 cp "$TRUE" "$M/sleep"
+until_ok 5 sh -c "! '$QFS' locks -C $D | grep exec"
 a/sleep
 
 say "installers replace it"
@@ -70,6 +73,24 @@ until_ok 10 sh -c "! (: >>$M/early)"
 expect 1 'Text file busy' sh -c "head -c 9 /dev/zero >&5"
 exec 5>&-
 cmp "$SLEEP" a/early
+stop
+
+say "a copy that has begun finishes, also across an upgrade of its mount, and then the program is protected"
+cat "$SLEEP" <(head -c 2M /dev/urandom) >build
+install /dev/null "$M/late"
+exec 5>"$M/late"
+head -c 1M build >&5
+a/late 600 5>&- &
+program=$!
+until_ok 10 sh -c "! (: >>$M/late)"
+dd if=build bs=512k skip=2 count=1 >&5
+q mount --upgrade "$M"
+until_ok 10 sh -c "! (: >>$M/late)"
+dd if=build bs=512k skip=3 >&5
+exec 5>&-
+cmp build a/late
+until_ok 10 sh -c "! (: >>$M/late)"
+expect 1 'Text file busy' cp "$TRUE" "$M/late"
 stop
 
 say "a script is not protected, as on one machine"

@@ -495,6 +495,8 @@ bool bounds_row(const struct scene *s, size_t number, struct row *out)
         {OP(LEASE_REVOKE, .ino = s->sessions[NEIGHBOR], .off = s->epochs[NEIGHBOR], .flags = KV_REVOKE_ALL), LEADER,
          .grows = {[LEASES] = SWEEP}},
         {OP(LEASE_POLL, .off = s->epochs[HOLDER], .flags = KV_LEASE_NO_WAIT), HOLDER},
+        {OP(LEASE_PROGRAMS, .off = s->epochs[HOLDER]), HOLDER},
+        {OP(PROGRAM_LIST)},
         {OP(LEASE_WAIT), HOLDER, .prepare = await_write},
         {OP(LEASE_PAGE, .ino = work, .len = 2), HOLDER},
         {OP(LEASE_POSITION, .off = s->epochs[HOLDER]), HOLDER, .prepare = interrupt_stream},
