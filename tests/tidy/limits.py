@@ -72,16 +72,18 @@ def git(top: str, *arguments: str) -> str:
 
 
 def rises(top: str) -> Iterator[str]:
-    """Reports each record that is higher than in a commit that this clone has. A moved folder keeps its records."""
+    """Reports each record that is higher than in a commit that this clone has. A moved struct or folder keeps its records."""
     text = Path(top, LIMITS).read_text()
     if COUNTING not in text:
         yield f'{LIMITS}: its comment must keep the words "{COUNTING}"'
     commits = git(top, "log", "--format=%h", "--", LIMITS).split()
     versions = {commit: git(top, "show", f"{commit}:./{LIMITS}") for commit in commits}
     history = {commit: parse(version) for commit, version in versions.items() if COUNTING in version}
-    for (folder, what), size in parse(text).items():
+    records = parse(text)
+    for (folder, what), size in records.items():
         for commit, earlier in history.items():
-            moved = [old for (where, name), old in earlier.items() if name == what and not Path(top, where).exists()]
+            moved = [old for (where, name), old in earlier.items() if name == what and (where, name) not in records
+                     and (what != CYCLE or not Path(top, where).exists())]
             allowed = max([allowance(earlier, folder, what), *moved])
             if size > allowed:
                 yield f"{LIMITS}: {folder} {what} is {size}, but may only fall from the {allowed} of commit {commit}"
