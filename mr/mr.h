@@ -5,7 +5,7 @@
  *     cc -O2 -shared -fPIC -I DIRECTORY_OF_MR_H -o app.so app.c
  *
  * and run with `quorumfs mr run --app ./app.so --input ... --output ...`. It links against nothing: all it calls are
- * pointers that it is handed. docs/MAPREDUCE.md has a worked example; mr/apps/wc.c and mr/apps/ii.c are two more. */
+ * pointers that it is handed. docs/MAPREDUCE.md has a worked example; mr/rows/apps/wc.c and mr/rows/apps/ii.c are two more. */
 #ifndef QFS_MR_H
 #define QFS_MR_H
 

@@ -43,7 +43,7 @@ struct mr_join_settings {
     uint32_t kind; /* enum mr_join_kind; 0: inner */
 };
 
-/* How a job reads the cells of a table, and what it asks of them (tables/query.h). */
+/* How a job reads the cells of a table, and what it asks of them (job/query.h). */
 struct mr_query_settings {
     char *by, *compute, *missing; /* lists with commas */
     const char **where;
@@ -65,7 +65,7 @@ struct mr_planning {
     bool growing;
     bool selects;          /* The plan depends on a struct mr_selection, which is not stored. */
     uint32_t workers;      /* for which the job is planned; 0 until they are counted */
-    uint64_t guessed_step; /* the split size if cuts in CSV files are guesses (job/plan/guess.h), or 0 */
+    uint64_t guessed_step; /* the split size if cuts in CSV files are guesses (plan/guess.h), or 0 */
 };
 
 /* Zero and NULL select the default. The strings are borrowed. */

@@ -15,7 +15,7 @@
  * beyond the last stage that is there.
  *
  * Failure modes: those of jobs. */
-#include "mr/job/state/chain.h"
+#include "mr/plan/state/chain.h"
 
 #include <stdlib.h>
 #include <unistd.h>
@@ -24,8 +24,9 @@
 #include "mr/coordinator/fit.h"
 #include "mr/coordinator/reclaim.h"
 #include "mr/coordinator/resume.h"
-#include "mr/job/state/access.h"
-#include "mr/job/state/handoff.h"
+#include "mr/plan/state/access.h"
+#include "mr/coordinator/handoff.h"
+#include "mr/define/define.h"
 #include "mr/util.h"
 
 struct chain {

@@ -4,7 +4,7 @@
 #include <unistd.h>
 
 #include "mr/coordinator/state.h"
-#include "mr/job/state/address.h"
+#include "mr/plan/state/address.h"
 #include "mr/job/ports.h"
 #include "mr/job/warning.h"
 #include "mr/key.h"

@@ -1,7 +1,7 @@
 /* face.c - see face.h. */
 #include "mr/coordinator/face.h"
 
-#include "mr/job/plan/cut.h"
+#include "mr/plan/cut.h"
 #include "mr/util.h"
 
 #define TASKS_MAX 2000u /* of a phase that are shown one by one */

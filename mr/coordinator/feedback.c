@@ -3,10 +3,9 @@
 
 #include <stdlib.h>
 
-#include "mr/each/update_files.h"
-#include "mr/job/state/chain.h"
-#include "mr/each/each.h"
-#include "mr/job/name_map.h"
+#include "mr/plan/state/chain.h"
+#include "mr/plan/state/jobdir.h"
+#include "mr/plan/state/jobfile.h"
 #include "mr/util.h"
 
 struct search {
@@ -17,7 +16,7 @@ struct search {
 static bool has_same_programs(const struct job *a, const struct job *b)
 {
     return strcmp(a->map, b->map) == 0 && strcmp(a->reduce, b->reduce) == 0 &&
-           mr__each_command_hash(a) == mr__each_command_hash(b);
+           mr__job_command_hash(a) == mr__job_command_hash(b);
 }
 
 static bool is_same_job(const struct search *s, const char *path)
@@ -33,7 +32,7 @@ static bool is_same_job(const struct search *s, const char *path)
 /* Any job of a chain may read files of the user through --with. */
 static bool is_same_join(const struct search *s, const struct job *j)
 {
-    if (!j->format.table.join.kind || !has_same_programs(s->job, j)) return false;
+    if (!j->format.table.join.other.paths.n || !has_same_programs(s->job, j)) return false;
     char **paths = mr__string_vector(buf_slice(&j->format.table.join.other.paths));
     bool same = false;
     for (size_t i = 0; paths[i] && !same; i++) same = mr__earlier_covers(s->earlier, paths[i], false);
@@ -68,28 +67,4 @@ static void consider(void *arg, const char *path)
 void mr__feedback_find_outputs(const void *job, const char *directory, struct mr_earlier *earlier)
 {
     mr__jobdir_each(directory, consider, &(struct search){job, earlier});
-}
-
-struct omap *mr__feedback_results(const struct mr_manifest *manifest)
-{
-    struct omap *results = omap_new();
-    struct mr_manifest_entry e;
-    for (size_t cursor = 0; mr__manifest_next(manifest, &cursor, &e);) {
-        for (struct mr_made made; *e.input && mr__made_next(&e.results, &made);)
-            if (made.size && strcmp(made.name, e.input) != 0) mr__name_put(results, slice_str(made.name), made.size);
-    }
-    return results;
-}
-
-bool mr__feedback_is_copy(const struct mr_update *u, const struct omap *results, const struct input_file *file)
-{
-    const char *name = mr__each_name(file);
-    struct mr_manifest_entry e;
-    uint64_t size;
-    if (!mr__name_get(results, slice_str(name), &size) || size != file->size) return false;
-    if (mr__manifest_find(u->manifest, name, &e)) return false;
-    char *result = str_printf("%s/%s", u->output, name);
-    bool same = mr__have_same_bytes(file->path, result);
-    free(result);
-    return same;
 }

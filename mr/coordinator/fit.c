@@ -3,11 +3,12 @@
 
 #include <stdlib.h>
 
-#include "mr/job/plan/cut.h"
-#include "mr/job/plan/lengths.h"
+#include "mr/plan/cut.h"
+#include "mr/plan/lengths.h"
 #include "mr/job/programs/environment.h"
-#include "mr/job/validate.h"
-#include "mr/tables/query.h"
+#include "mr/define/validate.h"
+#include "mr/job/query.h"
+#include "mr/coordinator/kind.h"
 #include "mr/util.h"
 #include "util/processors.h"
 
@@ -99,7 +100,7 @@ void mr__fit_order(const struct run *r, struct sched *s)
 void mr__fit_streams(const struct run *r, struct sched *s)
 {
     const struct plan *p = &r->plan;
-    if (r->job.format.table.join.kind) return; /* Its tasks open their files anew. */
+    if (mr__kind(r)->reopens_files) return;
     for (uint32_t first = 0, count; first < p->splits_n; first += count) {
         const struct input_file *file = &p->files[p->splits[first].file];
         for (count = 1; first + count < p->splits_n && p->splits[first + count].file == p->splits[first].file;) count++;

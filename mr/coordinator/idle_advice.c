@@ -2,9 +2,10 @@
 #include "mr/coordinator/idle_advice.h"
 
 #include "mr/coordinator/fit.h"
-#include "mr/job/plan/cut.h"
-#include "mr/job/plan/lengths.h"
+#include "mr/plan/cut.h"
+#include "mr/plan/lengths.h"
 #include "mr/job/programs/environment.h"
+#include "mr/coordinator/kind.h"
 #include "mr/util.h"
 
 #define SLOW_FACTOR 2
@@ -52,7 +53,7 @@ static bool put_slow_worker(struct buf *b, const struct run *r, enum sched_phase
     double slowness = sched_idle_slowness(p);
     bool lacks_backups = !mr__fit_makes_backups(r), has_others = r->idle.has_several_hosts;
     if (!last->was_overtaken && (slowness < SLOW_FACTOR || (!lacks_backups && !has_others))) return false;
-    if (r->job.format.each)
+    if (mr__maps_are_final(&r->job))
         put_name(b, &r->plan.files[last->task]);
     else
         buf_printf(b, "%s task %u", phase == SCHED_MAP ? "map" : "reduce", last->task);
@@ -127,7 +128,7 @@ static void put_map_advice(struct buf *b, const struct run *r, const struct sche
 
 static void put_reduce_advice(struct buf *b, const struct job *j, const struct sched_idle_phase *p)
 {
-    if (mr__fit_has_one_part(j) || (j->format.order.map_only && !j->format.table.join.kind)) {
+    if (mr__fit_has_one_part(j) || (j->format.order.map_only && !mr__job_kind(j)->chooses_parts)) {
         buf_printf(b, "one task writes each part, and no option gives this job more parts");
     } else if (j->reducers < p->workers) {
         buf_printf(b, "the job has only %u reduce task%s: ", j->reducers, j->reducers == 1 ? "" : "s");

@@ -3,7 +3,7 @@
 
 #include "base/version.h"
 #include "mr/coordinator/launch.h"
-#include "mr/job/state/address.h"
+#include "mr/plan/state/address.h"
 #include "mr/job/launched.h"
 #include "mr/util.h"
 

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "mr/coordinator/state.h"
-#include "mr/job/state/address.h"
+#include "mr/plan/state/address.h"
 #include "mr/job/ports.h"
 #include "mr/key.h"
 #include "mr/loop.h"

@@ -13,7 +13,7 @@
 #include "mr/coordinator/coord.h"
 #include "mr/coordinator/output.h"
 #include "mr/coordinator/retreat.h"
-#include "mr/job/state/address.h"
+#include "mr/plan/state/address.h"
 #include "mr/util.h"
 #include "util/interrupt.h"
 #include "util/supervisor.h"
@@ -113,7 +113,7 @@ static void commit(struct local *l, const struct sched_effect *e)
 {
     int rc = 0;
     mr__run_journal(&l->journal, e->phase, e->task, e->attempt, l->self, l->result);
-    if (e->phase == SCHED_REDUCE || l->run->job.format.each) {
+    if (e->phase == SCHED_REDUCE || mr__maps_are_final(&l->run->job)) {
         rc = mr__jobdir_append(&l->run->place, buf_slice(&l->journal));
         buf_clear(&l->journal);
     }

@@ -4,10 +4,11 @@
 #include <stdlib.h>
 
 #include "mr/coordinator/output.h"
-#include "mr/each/each.h"
+#include "mr/plan/document.h"
 #include "mr/job/name_map.h"
-#include "mr/job/plan/omitted.h"
-#include "mr/each/results.h"
+#include "mr/plan/omitted.h"
+#include "mr/plan/results.h"
+#include "mr/coordinator/kind.h"
 #include "mr/util.h"
 #include "util/listing.h"
 
@@ -30,7 +31,7 @@ static bool lies_in(struct slice directory, const struct stat *output)
     bool inside = false;
     for (struct stat st; path && !inside && stat(path, &st) == 0; *strrchr(path, '/') = 0)
         inside = st.st_ino == output->st_ino &&
-                 (st.st_dev == output->st_dev || mr__each_stamp(&st) == mr__each_stamp(output));
+                 (st.st_dev == output->st_dev || mr__input_stamp(&st) == mr__input_stamp(output));
     free(path);
     free(given);
     return inside;
@@ -89,15 +90,13 @@ static void note_input(struct originals *o, const struct input_file *file, enum 
     free(target);
 }
 
-/* If a command without {out} prints nothing for any file, it writes its results elsewhere. */
 static void note_failures(struct originals *o, const struct run *r)
 {
-    bool mute = r->plan.bytes && !mr__each_names_output(&r->job);
-    for (size_t i = 0; i < r->plan.splits_n; i++) mute &= r->of_maps[i].built_in[MR_OUTPUT_BYTES] == 0;
+    bool mute = mr__kind(r)->writes_elsewhere && mr__kind(r)->writes_elsewhere(r);
     for (size_t i = 0; i < r->plan.splits_n; i++) {
         const struct split *s = &r->plan.splits[i];
         const uint64_t *counted = r->of_maps[i].built_in;
-        bool fruitless = r->job.format.each && (mute || !counted[MR_OUTPUT_LINES]);
+        bool fruitless = mr__maps_are_final(&r->job) && (mute || !counted[MR_OUTPUT_LINES]);
         for (uint32_t k = 0; k <= s->more && (counted[MR_SKIPPED] || fruitless); k++)
             note_input(o, &r->plan.files[s->file + k], counted[MR_SKIPPED] ? SKIPPED : FRUITLESS);
     }
@@ -166,8 +165,8 @@ int mr__losses_check_results(const struct run *r, const char *output, const char
     struct mr_tally tally;
     uint64_t read;
     /* Even without input, a part may have a header or the frame of its compression. */
-    if (!r->job.format.each && mr__results_counter(output, "input_bytes", &read) && read == 0) return 0;
-    int rc = mr__results_walk(output, check_result, &(struct succession){fresh, r->job.format.each}, &tally);
+    if (!mr__maps_are_final(&r->job) && mr__results_counter(output, "input_bytes", &read) && read == 0) return 0;
+    int rc = mr__results_walk(output, check_result, &(struct succession){fresh, mr__maps_are_final(&r->job)}, &tally);
     if (rc == 0 || (rc == -ENOENT && tally.files == 0)) return 0;
     mr__plan_explain_lack(&r->plan, r->plan.empty_input, output, why);
     buf_printf(why, ", or choose another --output");
@@ -185,7 +184,7 @@ int mr__losses_check_mounts(const struct run *r, const char *output, struct buf 
     struct buf unused = {0};
     char **roots = mr__string_vector(buf_slice(&r->plan.empty_roots)), **root = roots;
     while (*root && !has_no_entry(*root)) root++;
-    int rc = *root && !r->job.format.each ? mr__losses_check_results(r, output, NULL, &unused) : 0;
+    int rc = *root && !mr__maps_are_final(&r->job) ? mr__losses_check_results(r, output, NULL, &unused) : 0;
     if (rc < 0)
         buf_printf(why,
                    "will not replace %s: the input %s is empty, so the result may lack its share; check that it is "
@@ -235,7 +234,7 @@ int mr__losses_keep_skipped(const struct run *r, const char *fresh, struct buf *
     struct mr_tally tally;
     if (!mr__jobdir_inode(r->place.output, "_counters")) return 0;
     for (size_t i = 0; i < r->plan.files_n; i++) {
-        const char *name = mr__each_name(&r->plan.files[i]);
+        const char *name = mr__input_result_name(&r->plan.files[i]);
         if (r->of_maps[i].built_in[MR_SKIPPED]) buf_append(&names, name, strlen(name) + 1);
     }
     struct slice parent = mr__parent(r->place.output);

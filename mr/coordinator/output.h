@@ -4,7 +4,7 @@
 #define QFS_MR_OUTPUT_H
 
 #include "mr/job/counters.h"
-#include "mr/job/state/jobdir.h"
+#include "mr/plan/state/jobdir.h"
 
 /* Refuses an output that exists, unless `replace`. 0 or a negative error and `why`. */
 int mr__output_check(const char *path, bool replace, struct buf *why);

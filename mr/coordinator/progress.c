@@ -9,9 +9,9 @@
 #include <unistd.h>
 
 #include "mr/coordinator/coord.h"
-#include "mr/job/plan/cut.h"
-#include "mr/each/each.h"
+#include "mr/plan/cut.h"
 #include "mr/job/warning.h"
+#include "mr/coordinator/kind.h"
 #include "mr/util.h"
 
 #define TERMINAL_NS  (100 * NS_PER_MS)
@@ -114,7 +114,7 @@ void mr__progress_new_warnings(struct progress *p)
 
 static bool has_pipeline(const struct job *j)
 {
-    if (j->format.each) return false;
+    if (mr__maps_are_final(j)) return false;
     return strchr(j->map, '|') || strchr(j->reduce, '|') || (j->combine && strchr(j->combine, '|'));
 }
 
@@ -123,7 +123,7 @@ void mr__progress_begin(struct progress *p, const struct run *r)
     const struct plan *plan = &r->plan;
     *p = (struct progress){.json = r->o->json,
                            .terminal = !r->o->json && isatty(2) && !is_dumb(),
-                           .each = r->job.format.each,
+                           .each = mr__maps_are_final(&r->job),
                            .output = r->o->output,
                            .directory = r->place.path,
                            .phase = "",
@@ -548,7 +548,7 @@ static void report_file(struct buf *b, const struct mr_options *o, const struct 
                         const struct task_result *r, const char *host)
 {
     buf_printf(b, "the command failed on %s: %.*s\n  command: ", file->path, (int)r->why.n, r->why.p);
-    mr__each_describe(b, j, file, o->output);
+    mr__job_kind(j)->describe_task(b, j, file, o->output);
     if (host) buf_printf(b, "\n  host:    %s", host);
     if (!o->local) put_stderr(b, buf_slice(&r->err));
     if (j->format.skip_bad || r->lacks_space) return;
@@ -562,7 +562,7 @@ void mr__report(struct buf *b, const struct mr_options *o, const struct job *j, 
                 const struct task_result *r, uint32_t attempts, const char *host)
 {
     bool map = r->phase == SCHED_MAP;
-    if (j->format.each) {
+    if (mr__job_kind(j)->describe_task) {
         report_file(b, o, j, &plan->files[r->no], r, host);
         return;
     }

@@ -7,7 +7,7 @@
 #include "mr/job/excerpts.h"
 #include "mr/job/job.h"
 #include "mr/sched/sched.h"
-#include "mr/job/plan/split.h"
+#include "mr/plan/split.h"
 #include "mr/task/task.h"
 
 struct progress {

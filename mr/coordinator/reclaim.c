@@ -5,13 +5,13 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "mr/job/state/chain.h"
-#include "mr/job/state/jobdir.h"
-#include "mr/job/state/jobfile.h"
-#include "mr/job/state/journal.h"
-#include "mr/each/results.h"
+#include "mr/plan/state/chain.h"
+#include "mr/plan/state/jobdir.h"
+#include "mr/plan/state/jobfile.h"
+#include "mr/plan/state/journal.h"
+#include "mr/plan/results.h"
 #include "mr/task/space.h"
-#include "mr/job/plan/unchanged.h"
+#include "mr/plan/unchanged.h"
 #include "mr/util.h"
 
 #define AWAITED_BYTES_MIN ((uint64_t)64 * KIB) /* Less may not show in the free space. */

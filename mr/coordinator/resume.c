@@ -17,16 +17,16 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "mr/each/each.h"
-#include "mr/each/each_job.h"
-#include "mr/job/state/chainfile.h"
+#include "mr/plan/state/chainfile.h"
 #include "mr/job/warning.h"
 #include "mr/worker/estate.h"
-#include "mr/job/state/journal.h"
+#include "mr/plan/state/journal.h"
 #include "mr/coordinator/standby.h"
 #include "mr/shuffle/fold.h"
 #include "mr/task/piece.h"
 #include "mr/util.h"
+#include "mr/coordinator/kind.h"
+#include "mr/coordinator/publication.h"
 #include "mr/worker/workdir.h"
 
 /* ---- the description ---- */
@@ -139,7 +139,7 @@ int mr__resume_say_done(const char *path, struct buf *why)
 static int resume_each(struct run *r, struct job *j)
 {
     if (r->o->skip_bad) j->format.skip_bad = r->o->skip_bad;
-    if (j->format.each) return 0;
+    if (mr__maps_are_final(j)) return 0;
     buf_printf(&r->why, "mr each did not start this job; continue it with mr run --resume");
     return -EINVAL;
 }
@@ -219,7 +219,7 @@ static void replay(void *arg, const struct journal_entry *e)
     beat(p);
     if (e->kind != JOURNAL_DONE || e->task >= (e->phase == SCHED_MAP ? r->plan.splits_n : r->job.reducers)) return;
     if (mr__run_outdated(r, e->phase, e->attempt) || !mr__counters_decode(e->counters, &c)) return;
-    if (r->job.format.each && !mr__each_is_kept(r, e, &c)) {
+    if (mr__kind(r)->is_kept && !mr__kind(r)->is_kept(r, e, &c)) {
         mr__counters_free(&c);
         return;
     }
@@ -230,7 +230,7 @@ static void replay(void *arg, const struct journal_entry *e)
     if (e->phase == SCHED_MAP) {
         bool gone = is_gone(e->holder);
         if (r->pieces) r->pieces[e->task] = e->piece;
-        t->done = r->job.format.each || (!r->o->local && (!gone || p->lies_here[e->task]));
+        t->done = mr__maps_are_final(&r->job) || (!r->o->local && (!gone || p->lies_here[e->task]));
         r->waits = r->waits || (t->done && !gone && e->holder.n); /* A file from an earlier job has no holder. */
     }
     if (r->update) r->digests[e->task] = e->digest;
@@ -286,7 +286,7 @@ static void prepare_each(struct replay *p)
         mr__warn(&r->plan.warnings, "a file that the command names has changed, but finished files are kept; to make "
                                     "them again, cancel the job and start it anew");
     for (size_t i = 0; i < r->plan.files_n; i++) {
-        mr__each_refresh_input(&r->plan, i);
+        mr__kind(r)->refresh_input(&r->plan, i);
         beat(p);
     }
 }
@@ -297,7 +297,7 @@ int mr__resume_replay(struct run *r)
     uint32_t epochs, maps = 0, reduces = 0;
     char *base = str_printf("%.*s", (int)(strrchr(r->dir, '/') - r->dir), r->dir);
 
-    if (r->job.format.each) {
+    if (mr__kind(r)->refresh_input) {
         prepare_each(&p);
     } else {
         compare_programs(r);
@@ -314,16 +314,16 @@ int mr__resume_replay(struct run *r)
     }
     for (uint32_t i = 0; i < r->job.reducers; i++) {
         struct restored *t = &r->restored[SCHED_REDUCE][i];
-        t->done = t->done && is_there(r, i) && mr__each_has_named_files(r, i);
+        t->done = t->done && is_there(r, i) && mr__publication_has_named_files(r, i);
         beat(&p);
         reduces += t->done;
     }
     for (size_t i = 0; i < r->plan.splits_n; i++) maps += r->restored[SCHED_MAP][i].done;
-    if (r->job.format.each && !r->o->resume) {
+    if (mr__maps_are_final(&r->job) && !r->o->resume) {
         mr__say("%u of %zu files are kept from an earlier run of this command", maps, r->plan.files_n);
         return 0;
     }
-    if (r->job.format.each) {
+    if (mr__maps_are_final(&r->job)) {
         mr__say("resuming the job %s: %u of %zu files are done; any that were added since its start are not read",
                 r->job.id, maps, r->plan.files_n);
         return 0;

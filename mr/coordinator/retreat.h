@@ -1,4 +1,4 @@
-/* retreat.h - withdraws a job that has guessed its cuts in CSV files (mr/job/plan/guess.h) and has failed. Its second
+/* retreat.h - withdraws a job that has guessed its cuts in CSV files (mr/plan/guess.h) and has failed. Its second
  * run gives the result, or the error, that the user would have got without the guesses. */
 #ifndef QFS_MR_COORDINATOR_RETREAT_H
 #define QFS_MR_COORDINATOR_RETREAT_H

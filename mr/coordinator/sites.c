@@ -6,8 +6,8 @@
 #include <stdlib.h>
 
 #include "mr/coordinator/state.h"
-#include "mr/job/plan/cut.h"
-#include "mr/job/plan/where.h"
+#include "mr/plan/cut.h"
+#include "mr/plan/where.h"
 #include "mr/util.h"
 
 #define TASK_BYTES_MIN ((uint64_t)16 * KIB) /* Fetching less costs no more than asking where it is. */

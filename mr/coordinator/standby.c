@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "mr/job/state/owner.h"
+#include "mr/plan/state/owner.h"
 #include "mr/util.h"
 
 #define LOOKS 8u

@@ -2,7 +2,7 @@
 #ifndef QFS_MR_STANDBY_H
 #define QFS_MR_STANDBY_H
 
-#include "mr/job/state/jobdir.h"
+#include "mr/plan/state/jobdir.h"
 
 enum turn { TURN_TAKE, TURN_DONE };    /* *epoch may be taken over from; the job is done */
 

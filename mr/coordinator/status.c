@@ -5,9 +5,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "mr/job/state/jobdir.h"
+#include "mr/plan/state/jobdir.h"
 #include "mr/mr.h"
-#include "mr/job/state/owner.h"
+#include "mr/plan/state/owner.h"
 #include "mr/util.h"
 
 #define FILE_MAX MIB

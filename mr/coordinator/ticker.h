@@ -2,7 +2,7 @@
 #ifndef QFS_MR_COORDINATOR_TICKER_H
 #define QFS_MR_COORDINATOR_TICKER_H
 
-#include "mr/job/state/jobdir.h"
+#include "mr/plan/state/jobdir.h"
 
 struct mr_ticker;
 

@@ -7,7 +7,6 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "mr/job/plan/document.h"
 #include "mr/job/programs/environment.h"
 #include "mr/job/name_map.h"
 #include "mr/each/naming.h"
@@ -20,38 +19,18 @@
 
 #define HASHED_BYTES_MAX ((uint64_t)256 * MIB)
 
-const char *mr__each_name(const struct input_file *file)
-{
-    return mr__document_name(mr__input_name(file), file->name_depth);
-}
-
-static uint64_t mix(uint64_t hash, uint64_t number)
-{
-    uint8_t bytes[sizeof number];
-    store_u64(bytes, number);
-    return hash64(hash, bytes, sizeof bytes);
-}
-
-uint64_t mr__each_version(const struct input_file *file) { return mix(file->size, (uint64_t)file->mtime_ns); }
-
-uint64_t mr__each_stamp(const struct stat *st)
-{
-    uint64_t version = mix((uint64_t)st->st_size, (uint64_t)mr__mtime(st));
-    return mix(mix(version, st->st_ino), (uint64_t)st->st_ctim.tv_sec * NS_PER_S + (uint64_t)st->st_ctim.tv_nsec);
-}
-
 uint64_t mr__each_digest(const struct job *j, const struct input_file *file)
 {
-    uint64_t digest = mr__each_version(file);
+    uint64_t digest = mr__input_version(file);
     if (!j->update.recipe || file->size > HASHED_BYTES_MAX) return digest;
-    if (file->size == 0) return mix(digest, 0); /* It may be a special file, which is not opened. */
+    if (file->size == 0) return mr__mix(digest, 0); /* It may be a special file, which is not opened. */
     int fd = open(file->path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     if (fd < 0) return digest;
     uint8_t *chunk = xmalloc(min_u64(file->size, MIB));
     int64_t n = 1;
     for (uint64_t at = 0; at < file->size && n > 0; at += MIB) {
         n = file_read_at(fd, chunk, min_u64(file->size - at, MIB), at);
-        digest = n > 0 ? hash64(digest, chunk, (size_t)n) : mr__each_version(file);
+        digest = n > 0 ? hash64(digest, chunk, (size_t)n) : mr__input_version(file);
     }
     free(chunk);
     close(fd);
@@ -61,16 +40,8 @@ uint64_t mr__each_digest(const struct job *j, const struct input_file *file)
 /* A chmod, a new hard link or a restored backup changes only the stamp, so the contents decide if they are known. */
 bool mr__each_is_current(const struct job *j, const struct input_file *file, uint64_t stamp, uint64_t digest)
 {
-    if (digest == mr__each_version(file)) return !stamp || stamp == file->stamp;
+    if (digest == mr__input_version(file)) return !stamp || stamp == file->stamp;
     return j->update.recipe && (stamp == file->stamp || digest == mr__each_digest(j, file));
-}
-
-uint64_t mr__each_command_hash(const struct job *j)
-{
-    uint64_t hash = hash64(0, j->command.p, j->command.n);
-    for (size_t i = 0; i < j->format.params_n; i++)
-        hash = hash64(hash, j->format.params[i], strlen(j->format.params[i]));
-    return hash;
 }
 
 static const char *find_in_command(const struct job *j, const char *text)
@@ -126,7 +97,7 @@ char *mr_each_mapper(char *const *command)
 
 void mr__each_describe(struct buf *out, const struct job *j, const struct input_file *file, const char *directory)
 {
-    char *output = str_printf("%s/%s", directory, mr__each_name(file));
+    char *output = str_printf("%s/%s", directory, mr__input_result_name(file));
     char **words = mr__each_expand(j, file->path, output);
     put_quoted(out, words);
     if (!mr__each_names_output(j)) {
@@ -229,7 +200,7 @@ static int check_clashes(const struct job *j, struct plan *plan, struct buf *why
     struct omap *seen = omap_new(); /* the position of the first file, by name */
     int rc = 0;
     for (size_t i = 0; i < plan->files_n && rc == 0; i++) {
-        const char *whole = mr__each_name(&plan->files[i]);
+        const char *whole = mr__input_result_name(&plan->files[i]);
         struct slice name = *suffix ? mr__naming_stem(whole) : slice_str(whole);
         uint64_t first;
         if (mr__name_get(seen, name, &first)) {
@@ -249,7 +220,7 @@ int mr__each_check(const struct job *j, struct plan *plan, struct buf *why)
 {
     if (mr__each_check_command(j, why) < 0) return -EINVAL;
     for (size_t i = 0; i < plan->files_n; i++) {
-        if (fnmatch("?(*/)../*", mr__each_name(&plan->files[i]), FNM_EXTMATCH) != 0) continue;
+        if (fnmatch("?(*/)../*", mr__input_result_name(&plan->files[i]), FNM_EXTMATCH) != 0) continue;
         buf_printf(why, "%s has no name inside the output; write its path without .., or give its directory to --input",
                    plan->files[i].path);
         return -EINVAL;

@@ -7,25 +7,13 @@
 #define QFS_MR_EACH_EACH_H
 
 #include "mr/job/job.h"
-#include "mr/job/plan/split.h"
-
-/* Returns the part of the file's path after the directory that --input names. */
-const char *mr__each_name(const struct input_file *file);
-
-/* Returns a value that changes with the file. */
-uint64_t mr__each_version(const struct input_file *file);
-
-/* Returns a value that also changes with an edit that keeps the size and mtime, and with any change of attributes. */
-uint64_t mr__each_stamp(const struct stat *st);
+#include "mr/plan/document.h"
 
 /* Returns the digest of the file's task: its version, and in an update also its contents unless it is very large. */
 uint64_t mr__each_digest(const struct job *j, const struct input_file *file);
 
 /* Returns true if the file is still what it was when it had this stamp and digest. A stamp of 0 is not compared. */
 bool mr__each_is_current(const struct job *j, const struct input_file *file, uint64_t stamp, uint64_t digest);
-
-/* Returns a hash of the command's words and of --set. */
-uint64_t mr__each_command_hash(const struct job *j);
 
 /* Returns true if the command has {out} or {out.}. */
 bool mr__each_names_output(const struct job *j);
@@ -39,12 +27,6 @@ void mr__each_describe(struct buf *out, const struct job *j, const struct input_
 /* Warns about likely mistakes in the command, and refuses files whose outputs would have one name. Returns 0, or a
  * negative error and `why`. */
 int mr__each_check(const struct job *j, struct plan *plan, struct buf *why);
-
-/* Returns true if the error of reading an input concerns only that file. -EINVAL stands for a special file. */
-static inline bool mr__is_fault_of_input(int err)
-{
-    return err == -ENOENT || err == -ELOOP || err == -ENOTDIR || err == -EACCES || err == -EINVAL;
-}
 
 /* The part of that check which needs no plan. */
 int mr__each_check_command(const struct job *j, struct buf *why);

@@ -1,6 +1,5 @@
-/* each_task.c - see each_task.h. Stdout passes through this process, because many programs ignore a failed write. */
-#include "mr/each/each_task.h"
-
+/* each_task.c - runs the command of `mr each` on one file. Stdout passes through this process, because many programs
+ * ignore a failed write. */
 #include <fcntl.h>
 #include <stdlib.h>
 #include <sys/wait.h>
@@ -8,12 +7,13 @@
 
 #include "mr/input/source.h"
 #include "mr/each/each.h"
-#include "mr/each/keep.h"
+#include "mr/task/keep.h"
 #include "mr/job/warning.h"
 #include "mr/task/environ.h"
 #include "mr/task/reporter.h"
 #include "mr/task/space.h"
 #include "mr/task/stream.h"
+#include "mr/task/kind.h"
 #include "mr/util.h"
 
 #define SAMPLES_PER_TIMEOUT 4U
@@ -253,12 +253,14 @@ static void skip_input(struct attempt *a)
     buf_clear(a->why);
 }
 
-int mr__each_run(const struct job *j, const struct task *t, const struct program_context *c, struct task_result *result)
+/* On success, either the attempt's directory has its synced files, or the input counts as skipped. Otherwise it removes
+ * the directory. */
+static int run(const struct job *j, const struct task *t, const struct program_context *c, struct task_result *result)
 {
     struct attempt a = {.job = j, .context = c, .task = t->no, .input = mr__task_file(t, 0), .why = &result->why};
     a.keeping = (struct mr_keeping){.context = c, .why = a.why, .knows_path = mr__each_names_output(j)};
     a.directory = mr__results_directory(j->attempts, t->no, t->attempt);
-    a.output = str_printf("%s/%s", a.directory, mr__each_name(&a.input));
+    a.output = str_printf("%s/%s", a.directory, mr__input_result_name(&a.input));
     result->digest = mr__each_digest(j, &a.input); /* The next update then notices an edit during the command. */
     int rc = run_once(&a, j->format.skip_bad && t->once);
     if (a.bad_input && j->format.skip_bad && !t->once) rc = run_once(&a, true); /* It may have been by chance. */
@@ -273,3 +275,5 @@ int mr__each_run(const struct job *j, const struct task *t, const struct program
     free(a.directory);
     return rc;
 }
+
+const struct mr_task_kind mr__each_tasks = {.run = run};

@@ -11,10 +11,10 @@
 #include "mr/coordinator/ticker.h"
 #include "mr/each/update.h"
 #include "mr/each/each.h"
-#include "mr/job/state/journal.h"
+#include "mr/plan/state/journal.h"
 #include "mr/job/name_map.h"
-#include "mr/job/state/owner.h"
-#include "mr/each/results.h"
+#include "mr/plan/state/owner.h"
+#include "mr/plan/results.h"
 #include "mr/util.h"
 
 #define TAKEN_ATTEMPT 0xffffU /* the last number of epoch 0, which the scheduler never reaches */
@@ -95,7 +95,7 @@ static void consider(void *arg, const char *path)
     if (s->rc < 0 || !is_candidate(s, path) || mr__jobdir_look(path, &look) < 0) return;
     struct leftover old = {
         .path = str_printf("%s", path), .attempts = str_printf("%s/attempts", path), .epoch = look.epoch};
-    if (look.state == JOB_LIVE && mr__jobfile_read(path, &old.file) && old.file.job.format.each &&
+    if (look.state == JOB_LIVE && mr__jobfile_read(path, &old.file) && mr__maps_are_final(&old.file.job) &&
         !old.file.is_outdated && has_stopped(s->run, &old)) {
         old.tasks = xcalloc(old.file.plan.files_n + 1, sizeof *old.tasks);
         if (mr__journal_read(path, note_finished, &old, &epochs) == 0) s->rc = s->visit(s->arg, &old);
@@ -126,7 +126,7 @@ static bool has_same_command(const struct job *j, const struct leftover *old)
     const struct job *then = &old->file.job;
     if (then->update.recipe)
         return j->update.recipe == then->update.recipe && j->update.scripts == then->update.scripts;
-    return j->format.each && mr__each_command_hash(j) == mr__each_command_hash(then);
+    return mr__maps_are_final(j) && mr__job_command_hash(j) == mr__job_command_hash(then);
 }
 
 /* ---- refusing the new job ---- */
@@ -200,8 +200,8 @@ struct taking {
 static bool is_published(const struct run *r, const struct input_file *file)
 {
     struct mr_manifest_entry e;
-    return r->update && mr__manifest_find(r->update->manifest, mr__each_name(file), &e) &&
-           e.recipe == r->job.update.recipe && e.version == mr__each_version(file);
+    return r->update && mr__manifest_find(r->update->manifest, mr__input_result_name(file), &e) &&
+           e.recipe == r->job.update.recipe && e.version == mr__input_version(file);
 }
 
 static void add_path(struct buf *moves, char *path)

@@ -5,7 +5,7 @@
  * bytes32 results. A result is bytes32 name and u8 directory, and otherwise also u64 size and i64 mtime. Names
  * include their NUL. The digest of an update also covers the contents of an input of up to 256 MiB. A body may end
  * with a bytes32 origin: bytes32 input directory and mount point, and u64 hashes that identify that directory and
- * the filesystem (mr/each/origin.c). Since 0.9.0, it may end with a bytes32 earlier directory that still had the
+ * the filesystem (mr/plan/origin.c). Since 0.9.0, it may end with a bytes32 earlier directory that still had the
  * input. Version 1, which 0.7.0 wrote, has no origins, and is rewritten before its first new record. An origin that
  * was taken from a job's directory has the filesystem 0. The entry with the empty input has an origin if the inputs
  * of its plain job were recorded. */
@@ -14,8 +14,8 @@
 #include <stdlib.h>
 
 #include "mr/job/name_map.h"
-#include "mr/each/origin.h"
-#include "mr/job/plan/split.h"
+#include "mr/plan/origin.h"
+#include "mr/plan/split.h"
 #include "mr/util.h"
 
 #define SPARE_RECORDS 64U

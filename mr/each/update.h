@@ -34,7 +34,7 @@ int mr__update_resume(struct run *r);
 /* Removes the results of the deleted inputs before the job has begun, to make space for it. */
 void mr__update_remove_deleted(struct run *r);
 
-/* Like mr__each_publish(). If some results cannot be published, it publishes the rest and then fails. */
+/* Like mr__publish_files(). If some results cannot be published, it publishes the rest and then fails. */
 int mr__update_publish(struct run *r, struct counters *all, struct mr_ticker *ticker, struct buf *why);
 
 #endif

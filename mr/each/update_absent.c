@@ -106,7 +106,7 @@ static void sample(const struct inquiry *q, struct group *g, const struct mr_man
     if (g->sampled_n == SAMPLE_FILES || !g->root || mr__plan_has_root(&q->run->plan.roots, g->root)) return;
     char *earlier = str_printf("%s/%s", g->root, e->input);
     g->sampled_n++;
-    g->same_n += mr__each_version(file) == e->version || (file->size && mr__have_same_bytes(earlier, file->path));
+    g->same_n += mr__input_version(file) == e->version || (file->size && mr__have_same_bytes(earlier, file->path));
     free(earlier);
 }
 
@@ -117,14 +117,14 @@ static void look_for(struct inquiry *q, const struct mr_manifest_entry *e)
     g->entries_n++;
     if (mr__name_get(q->selected, slice_str(e->input), &at)) {
         const struct input_file *file = &q->run->plan.files[at];
-        note_found(g, mr__each_version(file) == e->version, mr__origins_of_input(q->origins, file));
+        note_found(g, mr__input_version(file) == e->version, mr__origins_of_input(q->origins, file));
         sample(q, g, e, file);
         return;
     }
     for (size_t i = 0; q->roots[i]; i++) {
         struct sighting t = look_up(q->roots[i], e->input);
         struct input_file file = {.size = (uint64_t)t.st.st_size, .mtime_ns = mr__mtime(&t.st)};
-        if (t.state == PRESENT && mr__each_version(&file) == e->version) {
+        if (t.state == PRESENT && mr__input_version(&file) == e->version) {
             note_found(g, true, mr__origins_find(q->origins, q->roots[i], mr__parent(e->input)));
             move_entry(q, *e, &g->now);
         }
@@ -143,7 +143,8 @@ static bool is_occupied(struct inquiry *q, struct slice directory)
         const struct plan *p = &q->run->plan;
         char **passed = mr__string_vector(buf_slice(&p->passed));
         q->occupied = omap_new();
-        for (size_t i = 0; i < p->files_n; i++) mr__naming_add_parents(q->occupied, mr__each_name(&p->files[i]));
+        for (size_t i = 0; i < p->files_n; i++)
+            mr__naming_add_parents(q->occupied, mr__input_result_name(&p->files[i]));
         for (size_t i = 0; passed[i]; i++) mr__naming_add_parents(q->occupied, passed[i]);
         free(passed);
     }
@@ -383,7 +384,7 @@ static struct makers find_makers(const struct inquiry *q)
     for (struct slice rest = q->adopted; mr__made_next(&rest, &made);)
         m.follows_naming |= !made.is_directory && mr__naming_covers(m.waiting, made.name);
     for (size_t i = 0; i < r->plan.files_n; i++) {
-        const char *name = mr__each_name(&r->plan.files[i]);
+        const char *name = mr__input_result_name(&r->plan.files[i]);
         if (!mr__manifest_find(r->update->manifest, name, &e)) mr__naming_add_input(m.added, name);
     }
     return m;

@@ -1,7 +1,7 @@
 /* update_absent.h - decides which of the inputs that an update no longer finds have been deleted.
  *
  * A name must be absent below every --input, the run must have the --input that it came from, and the same filesystem
- * must be mounted there (mr/each/origin.h). An input that has another path or disk by now counts as the same if most of
+ * must be mounted there (mr/plan/origin.h). An input that has another path or disk by now counts as the same if most of
  * its files are found unchanged. While its former directory still has a file, that may be the input of a second job,
  * unless the paths show a series (series.h). All other results stay.
  *
@@ -11,7 +11,7 @@
 #define QFS_MR_EACH_UPDATE_ABSENT_H
 
 #include "mr/each/update.h"
-#include "mr/each/origin.h"
+#include "mr/plan/origin.h"
 
 /* Fills the plan's `deleted` and `update`, apart from the origins, and adds to `records` what the manifest should
  * learn. `selected` maps the names of the plan's files to their positions. `superseded` gets the earlier roots of which

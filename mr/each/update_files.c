@@ -8,9 +8,9 @@
 #include <unistd.h>
 
 #include "mr/coordinator/output.h"
-#include "mr/job/state/access.h"
+#include "mr/plan/state/access.h"
 #include "mr/job/name_map.h"
-#include "mr/job/state/owner.h"
+#include "mr/plan/state/owner.h"
 #include "mr/util.h"
 
 #define CHUNK_BYTES ((size_t)64 * KIB)

@@ -3,7 +3,7 @@
 #ifndef QFS_MR_EACH_UPDATE_FILES_H
 #define QFS_MR_EACH_UPDATE_FILES_H
 
-#include "mr/job/state/jobdir.h"
+#include "mr/plan/state/jobdir.h"
 #include "mr/each/manifest.h"
 
 /* Returns true if both are equal files or equal links. */

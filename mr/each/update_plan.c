@@ -3,17 +3,43 @@
 
 #include <stdlib.h>
 
-#include "mr/coordinator/feedback.h"
+#include "mr/each/update_files.h"
 #include "mr/coordinator/losses.h"
 #include "mr/coordinator/reclaim.h"
 #include "mr/each/update_absent.h"
 #include "mr/each/each.h"
-#include "mr/job/state/jobfile.h"
+#include "mr/plan/state/jobfile.h"
 #include "mr/job/name_map.h"
-#include "mr/job/plan/omitted.h"
-#include "mr/each/results.h"
+#include "mr/plan/omitted.h"
+#include "mr/plan/results.h"
 #include "mr/job/warning.h"
 #include "mr/util.h"
+
+/* Returns the set of the results in a manifest that have another name than their input. The caller frees it. */
+static struct omap *renamed_results(const struct mr_manifest *manifest)
+{
+    struct omap *results = omap_new();
+    struct mr_manifest_entry e;
+    for (size_t cursor = 0; mr__manifest_next(manifest, &cursor, &e);) {
+        for (struct mr_made made; *e.input && mr__made_next(&e.results, &made);)
+            if (made.size && strcmp(made.name, e.input) != 0) mr__name_put(results, slice_str(made.name), made.size);
+    }
+    return results;
+}
+
+/* Returns true if the file is new to the update, and a copy of the one of those results that has its name. */
+static bool is_copy_of_result(const struct mr_update *u, const struct omap *results, const struct input_file *file)
+{
+    const char *name = mr__input_result_name(file);
+    struct mr_manifest_entry e;
+    uint64_t size;
+    if (!mr__name_get(results, slice_str(name), &size) || size != file->size) return false;
+    if (mr__manifest_find(u->manifest, name, &e)) return false;
+    char *result = str_printf("%s/%s", u->output, name);
+    bool same = mr__have_same_bytes(file->path, result);
+    free(result);
+    return same;
+}
 
 #define CLOCK_SLACK_S 2 /* between the mtimes of files that were written one after the other */
 
@@ -42,7 +68,7 @@ static int note_present(void *arg, const struct mr_result *file)
 /* A job's directory has the paths of its inputs, but does not tell which disk was mounted there. */
 static void record_root(struct comparison *c, struct mr_manifest_entry e, const struct input_file *file)
 {
-    char *root = mr__str(slice_of(file->path, strlen(file->path) - strlen(mr__each_name(file)) - 1));
+    char *root = mr__str(slice_of(file->path, strlen(file->path) - strlen(mr__input_result_name(file)) - 1));
     struct mr_origin found = mr__origins_find(c->origins, root, slice_str(""));
     struct buf origin = {0};
     mr__origin_put(&origin, &(struct mr_origin){.root = root, .mount = "", .root_id = found.root_id});
@@ -57,7 +83,7 @@ static void learn_from_plain_job(struct comparison *c, const struct plan *old)
 {
     for (const struct input_file *file = old->files; file < old->files + old->files_n; file++) {
         struct mr_manifest_entry e = {
-            .input = mr__each_name(file), .version = mr__each_version(file), .recipe = MR_PLAIN_RECIPE};
+            .input = mr__input_result_name(file), .version = mr__input_version(file), .recipe = MR_PLAIN_RECIPE};
         record_root(c, e, file);
     }
     if (old->files_n) record_root(c, (struct mr_manifest_entry){.input = "", .results = c->adopted}, old->files);
@@ -67,8 +93,8 @@ static void learn_from_update(struct comparison *c, const struct plan *old)
 {
     struct mr_manifest_entry e;
     for (const struct input_file *file = old->files; file < old->files + old->files_n; file++)
-        if (mr__manifest_find(c->run->update->manifest, mr__each_name(file), &e) && !e.origin.n &&
-            e.version == mr__each_version(file))
+        if (mr__manifest_find(c->run->update->manifest, mr__input_result_name(file), &e) && !e.origin.n &&
+            e.version == mr__input_version(file))
             record_root(c, e, file);
 }
 
@@ -97,7 +123,7 @@ static void learn_from_job(void *arg, const char *job)
     bool is_ours = output && strcmp(basename(output), basename(c->run->update->output)) == 0;
     free(output);
     if (!is_ours || mr__jobdir_look(job, &look) < 0) return;
-    if (look.state == JOB_DONE && mr__jobfile_read(job, &f) && f.job.format.each) {
+    if (look.state == JOB_DONE && mr__jobfile_read(job, &f) && mr__maps_are_final(&f.job)) {
         if (f.job.update.recipe)
             learn_from_update(c, &f.plan);
         else if (c->adopted.n && has_written(job, c->run->update->output))
@@ -166,8 +192,8 @@ static bool is_unchanged(struct comparison *c, const struct input_file *file, st
 {
     const struct job *j = &c->run->job;
     struct mr_manifest_entry e;
-    if (!mr__manifest_find(c->run->update->manifest, mr__each_name(file), &e)) return false;
-    if (e.recipe != j->update.recipe || e.version != mr__each_version(file)) return false;
+    if (!mr__manifest_find(c->run->update->manifest, mr__input_result_name(file), &e)) return false;
+    if (e.recipe != j->update.recipe || e.version != mr__input_version(file)) return false;
     if (!mr__each_is_current(j, file, e.stamp, e.digest)) return false;
     if (e.scripts != j->update.scripts) {
         c->of_old_scripts++;
@@ -185,7 +211,7 @@ static bool is_unchanged(struct comparison *c, const struct input_file *file, st
 
 static void warn_of_namesake(struct comparison *c, const struct input_file *file, const struct mr_origin *now)
 {
-    const char *name = mr__each_name(file);
+    const char *name = mr__input_result_name(file);
     struct mr_manifest_entry e;
     struct mr_origin then;
     if (!mr__manifest_find(c->run->update->manifest, name, &e) || !mr__origin_get(e.origin, &then)) return;
@@ -202,7 +228,7 @@ static int collect_names(struct comparison *c)
 {
     const struct plan *p = &c->run->plan;
     for (uint64_t i = 0, first; i < p->files_n; i++) {
-        struct slice name = slice_str(mr__each_name(&p->files[i]));
+        struct slice name = slice_str(mr__input_result_name(&p->files[i]));
         if (mr__name_get(c->inputs, name, &first)) {
             buf_printf(&c->run->why, "%s and %s have the same name; give --input a directory above both",
                        p->files[first].path, p->files[i].path);
@@ -217,7 +243,7 @@ static void drop_unchanged(struct comparison *c, struct mr_ticker *ticker)
 {
     struct plan *p = &c->run->plan;
     struct buf origin = {0};
-    struct omap *results = mr__feedback_results(c->run->update->manifest);
+    struct omap *results = renamed_results(c->run->update->manifest);
     uint32_t kept = 0;
     check(p->splits_n == p->files_n);
     for (size_t i = 0; i < p->files_n; i++) {
@@ -225,7 +251,7 @@ static void drop_unchanged(struct comparison *c, struct mr_ticker *ticker)
         struct mr_origin now = mr__origins_of_input(c->origins, &file);
         buf_clear(&origin);
         mr__origin_put(&origin, &now);
-        bool is_copy = mr__feedback_is_copy(c->run->update, results, &file);
+        bool is_copy = is_copy_of_result(c->run->update, results, &file);
         if (is_copy)
             mr__warn(&p->warnings, "%s is a copy of a result of this job and was not read; --exclude it", file.path);
         if (is_copy || is_unchanged(c, &file, buf_slice(&origin))) {

@@ -17,13 +17,13 @@
 
 #include "mr/each/each_job.h"
 #include "mr/each/update_files.h"
-#include "mr/job/state/access.h"
+#include "mr/plan/state/access.h"
 #include "mr/each/each.h"
 #include "mr/job/name_map.h"
 #include "mr/each/naming.h"
-#include "mr/job/plan/omitted.h"
-#include "mr/each/origin.h"
-#include "mr/each/results.h"
+#include "mr/plan/omitted.h"
+#include "mr/plan/origin.h"
+#include "mr/plan/results.h"
 #include "mr/util.h"
 
 #define CONFLICTS_SHOWN 10U
@@ -111,18 +111,18 @@ static int collect(struct publication *p)
 {
     const struct run *r = p->run;
     struct reader origins = reader_of(buf_slice(&r->plan.update.origins));
-    struct mr_each_walk walk = {.visit = list_result};
+    struct mr_publication_walk walk = {.visit = list_result};
     int rc = 0;
     collect_entries(p);
     for (uint32_t task = 0; task < r->plan.files_n && rc == 0; task++) {
         struct slice origin = get_slice32(&origins);
         if (r->of_maps[task].built_in[MR_SKIPPED]) continue;
-        struct change *c = change_of(p, mr__each_name(&r->plan.files[task]));
+        struct change *c = change_of(p, mr__input_result_name(&r->plan.files[task]));
         c->fate = REMADE;
         c->task = task;
         c->origin = origin;
         walk.arg = &c->fresh;
-        rc = confine_error(p, c, mr__each_walk(r, task, &walk, p->why));
+        rc = confine_error(p, c, mr__publication_walk(r, task, &walk, p->why));
     }
     if (walk.has_other_owners) mr__access_warn_of_owners(r->place.output);
     return rc;
@@ -204,7 +204,7 @@ static char *find_conflict(struct publication *p, const char *attempt, const str
 
 static void accept_or_refuse(struct publication *p, struct change *c)
 {
-    char *attempt = mr__each_directory(p->run, c->task), *conflict = NULL;
+    char *attempt = mr__publication_directory(p->run, c->task), *conflict = NULL;
     struct slice rest = buf_slice(&c->fresh);
     struct mr_made made;
     while (!conflict && mr__made_next(&rest, &made)) conflict = find_conflict(p, attempt, &made);
@@ -315,7 +315,7 @@ static int record(struct publication *p, bool final)
         struct mr_manifest_entry e = {.input = c->old.input, .results = buf_slice(&results), .origin = c->origin};
         if (final && c->fate == REMADE) {
             e.stamp = r->plan.files[c->task].stamp;
-            e.version = mr__each_version(&r->plan.files[c->task]);
+            e.version = mr__input_version(&r->plan.files[c->task]);
             e.digest = r->digests[c->task];
             e.recipe = r->job.update.recipe;
             e.scripts = r->job.update.scripts;
@@ -360,7 +360,7 @@ static int remove_old(struct publication *p, const struct change *c)
 
 static int install_fresh(struct publication *p, const struct change *c, struct mr_ticker *ticker)
 {
-    char *attempt = mr__each_directory(p->run, c->task);
+    char *attempt = mr__publication_directory(p->run, c->task);
     struct slice rest = buf_slice(&c->fresh);
     int rc = 0;
     for (struct mr_made made; rc == 0 && mr__made_next(&rest, &made);) {

@@ -8,8 +8,8 @@
 #include <unistd.h>
 
 #include "mr/boundary.h"
-#include "mr/job/plan/omitted.h"
-#include "mr/job/state/owner.h"
+#include "mr/plan/omitted.h"
+#include "mr/plan/state/owner.h"
 #include "mr/util.h"
 
 #define MAGIC         "quorumfs mr manifest "

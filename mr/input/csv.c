@@ -1,7 +1,7 @@
 /* csv.c - see csv.h. */
 #include "mr/input/csv.h"
 
-#include "mr/input/scan.h"
+#include "mr/cells/scan.h"
 #include "mr/util.h"
 
 static size_t find(const struct csv_scan *s, size_t from, size_t to, uint8_t byte)

@@ -5,7 +5,7 @@
 #ifndef QFS_MR_INPUT_CSV_H
 #define QFS_MR_INPUT_CSV_H
 
-#include "mr/input/fields.h"
+#include "mr/cells/fields.h"
 
 enum csv_fault { CSV_VALID, CSV_UNCLOSED, CSV_TEXT_AFTER_QUOTE };
 

@@ -4,7 +4,7 @@
 #include <ctype.h>
 #include <strings.h>
 
-#include "mr/input/decode.h"
+#include "mr/cells/decode.h"
 #include "mr/util.h"
 
 #define FOOTNOTES_MAX 20U

@@ -4,11 +4,8 @@
 #define QFS_MR_INPUT_DIAGNOSE_H
 
 #include "mr/input/csv.h"
+#include "mr/cells/decode.h"
 #include "mr/input/source.h"
-
-#define MR_ENCODING_ADVICE                                                                                             \
-    "use --encoding NAME (such as latin1 or cp1252, and utf-8,cp1252 if other files are UTF-8), or --raw-input to "    \
-    "take its bytes as they are"
 
 #define MR_DAMAGE_ADVICE "other lines are, so use --skip-bad for a damaged one"
 #define MR_NUL_ADVICE    "use --encoding NAME if it is UTF-16 text (such as UTF-16LE), or --raw-input if it is binary"

@@ -4,7 +4,7 @@
 #ifndef QFS_MR_INPUT_SOURCE_H
 #define QFS_MR_INPUT_SOURCE_H
 
-#include "mr/input/decode.h"
+#include "mr/cells/decode.h"
 #include "util/unpack.h"
 #include "mr/job/format.h"
 

@@ -8,8 +8,8 @@
 
 #include "mr/decimal.h"
 #include "mr/job/sortkey.h"
-#include "mr/tables/key_text.h"
-#include "mr/tables/types.h"
+#include "mr/job/key_text.h"
+#include "mr/job/types.h"
 #include "mr/util.h"
 
 #define INLINE static inline __attribute__((always_inline))

@@ -7,7 +7,7 @@
 
 #include "mr/decimal.h"
 #include "mr/job/sortkey.h"
-#include "mr/tables/types.h"
+#include "mr/job/types.h"
 #include "mr/util.h"
 
 void mr__collator_free(struct collator *c)

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "mr/job/warning.h"
-#include "mr/tables/account.h"
+#include "mr/job/account.h"
 #include "mr/util.h"
 
 void mr__counters_free(struct counters *c)

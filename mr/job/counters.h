@@ -35,7 +35,7 @@ struct counters {
     struct heavy *heavy;               /* of a reduce task; NULL: none */
     struct buf skipped;                /* a line for each record that was left out: file, offset, bytes, why; by TABs */
     struct buf warnings;               /* warning.h */
-    struct mr_account *account;        /* tables/account.h; NULL: none. Merging leaves it out. */
+    struct mr_account *account;        /* job/account.h; NULL: none. Merging leaves it out. */
     struct buf earlier_accounts;       /* of a chain's earlier jobs, as members of a JSON object */
 };
 

@@ -32,13 +32,13 @@
  * Tag 20 says how tables are read: u8 find each file's header (0 no, 1 or 2 yes), find
  * its separator, --decimal-mark (0 none, 1 point, 2 comma, 3 either). A job without it reads the first line as the
  * header. The layout of a file is not stored, because each task derives it from the file's start. Tag 21 selects CSV
- * output: u8 enum cell_source of mr/tables/cells.h, --keep-formulas. Tag 22 has bytes32 --by, --compute, --missing,
+ * output: u8 enum cell_source of mr/job/csv_output.h, --keep-formulas. Tag 22 has bytes32 --by, --compute, --missing,
  * and the conditions of --where, each with a NUL; and u64 --limit. Tag 23 is a u8 1 for a job of a chain that joins
  * or skips rows, and so examines their numbers for the next job. A numeric sort key that names its
  * column has the flag SORT_CELL of mr/job/sortkey.h. A job with the input format 5, JSON Lines, always has tag 22.
  * That tag ends with a u8 of flags unless they are 0: 1 --field-separator blanks, 2 (ignored), 4 --by has periods,
  * and 8 --by or a summary has sort keys. With 8, bytes32 their texts, each with a NUL, and u8 n, n x sort key follow.
- * --by without --compute marks a job of mr/tables/grouping.h.
+ * --by without --compute marks a job of mr/rows/grouping.h.
  *
  * Tag 24 has u8 --comment, --fill-rows; and bytes32 each --type with a NUL. Tag 25 is a u8 1 if a later job of the
  * chain may add up the rows (absent in stored jobs).
@@ -46,149 +46,17 @@
  * Tag 30 is the u64 split size of a plan whose cuts in CSV files are guesses. */
 #include "mr/job/extras.h"
 
-#include <ctype.h>
-
-#include "mr/apps/apps.h"
-#include "mr/input/decode.h"
-#include "mr/tables/join.h"
+#include "mr/job/join.h"
 #include "mr/job/programs/shipped.h"
-#include "mr/job/validate.h"
-#include "mr/tables/query.h"
+#include "mr/job/query.h"
 #include "mr/util.h"
 
-/* Whole files may be images or archives, so they count as text only if the mapper or the user says so. */
-static bool reads_text(const struct format *f, const struct mr_extras *x, const struct mr_app *map)
-{
-    if (x->raw_input) return false;
-    if (f->input == MR_IN_FILES) return x->encoding || mr__app_scans_text(map);
-    return f->input == MR_IN_LINES || f->input == MR_IN_CSV || f->input == MR_IN_JSONL;
-}
-
-/* A key that may name a column is parsed when the header is known (header.h). */
-static int parse_key(struct format *f, const char *text, bool may_name, struct buf *why)
-{
-    struct sort_key *key = &f->order.keys[f->order.keys_n];
-    size_t said = why->n;
-    int rc = mr__sort_key_parse(text, key, why);
-    if (!may_name || !*text) {
-        if (rc < 0 && !isdigit((unsigned char)*text))
-            buf_printf(why, "; a column name needs --header and the mapper sort or identity");
-        return rc;
-    }
-    if (rc < 0) *key = (struct sort_key){.from.field = 1, .to.field = 1};
-    why->n = said;
-    f->table.key_texts[f->order.keys_n] = str_printf("%s", text);
-    return 0;
-}
-
-static int parse_keys(struct format *f, const struct mr_settings *s, const struct mr_app *map, struct buf *why)
-{
-    const struct mr_extras *x = &s->extras;
-    bool may_name = mr__has_names(f) && (map == &mr__app_sort || map == &mr__app_identity);
-    int rc = 0;
-    if (x->sort_keys_n > MR_SORT_KEYS_MAX) {
-        buf_printf(why, "--sort-key may be given at most %u times", MR_SORT_KEYS_MAX);
-        return -EINVAL;
-    }
-    if (map == &mr__app_summary || (s->query && s->query->by)) return 0; /* Its query reads the keys. */
-    for (; rc == 0 && f->order.keys_n < x->sort_keys_n; f->order.keys_n++)
-        rc = parse_key(f, x->sort_keys[f->order.keys_n], may_name, why);
-    return rc;
-}
-
-static bool sums_values(const struct job *j)
-{
-    return strcmp(j->combine && strcmp(j->combine, "distinct") != 0 ? j->combine : j->reduce, "sum") == 0;
-}
-
 /* Values for count become ones, which distinct must not see. */
-static enum mr_summary summary_of(const struct job *j)
+enum mr_summary mr__job_summary(const struct job *j)
 {
     enum mr_summary summary = mr__program_summary(j->reduce);
     if (!j->combine || (strcmp(j->combine, "distinct") == 0 && summary != MR_SUMMARY_COUNT)) return summary;
     return mr__program_summary(j->combine);
-}
-
-static void apply_input(struct job *j, const struct mr_settings *s)
-{
-    struct format *f = &j->format;
-    f->table.summary = summary_of(j);
-    f->sums = sums_values(j) || f->table.summary > MR_SUMMARY_COUNT;
-    f->stateful = s->stateful;
-    f->grace_ms = s->grace_ms;
-    f->pipefail = s->pipefail;
-    f->backup_attempts = s->backup_attempts;
-    f->each = s->command != NULL;
-    for (char *const *word = s->command; word && *word; word++) buf_append(&j->command, *word, strlen(*word) + 1);
-    f->record_lines = s->record_lines > 1 ? s->record_lines : 0;
-    f->task_records = s->task_records;
-    f->table.escape = s->csv_escape == '"' ? 0 : (uint8_t)s->csv_escape;
-    f->table.layout.finds_header = f->text.header;
-    if (s->query && s->query->decimal_mark)
-        f->table.layout.numbers = s->query->decimal_mark == ',' ? NUMBERS_COMMA : NUMBERS_POINT;
-    if (s->query && (s->query->comment || s->query->fills_rows || s->query->types.n)) {
-        f->table.rules = xmalloc(sizeof *f->table.rules);
-        *f->table.rules = (struct row_rules){.comment = (uint8_t)s->query->comment, .fills_rows = s->query->fills_rows};
-        f->table.rules->types_pairs = !mr__program_is_built_in(j->map);
-        put_bytes(&f->table.rules->types, slice_of(s->query->types.p, s->query->types.n));
-    }
-    f->table.columns = s->columns ? str_printf("%s", s->columns) : NULL;
-    f->table.copies_header = s->output_header && !*s->output_header;
-    if (s->output_header) put_bytes(&f->table.output_header, slice_str(s->output_header));
-}
-
-static enum cell_source choose_cells(const struct job *j, const struct mr_settings *s, const struct programs *p)
-{
-    const struct format *f = &j->format;
-    bool is_table = mr__reads_lines(f) || f->input == MR_IN_CSV;
-    bool built_in = mr__program_is_built_in(j->reduce) && (!j->combine || mr__program_is_built_in(j->combine));
-    if (strcmp(j->map, MR_JOIN_PROGRAM) == 0 || p->map.app == &mr__app_summary) return CELLS_QUOTED_TABS;
-    if (mr__has_quotes(f) && p->map.app == &mr__app_sort && s->query && s->query->by) return CELLS_QUOTED_TABS;
-    if (!is_table || !built_in || (p->map.app != &mr__app_identity && !f->order.by_mapper)) return CELLS_TABS;
-    if (f->order.map_only) return CELLS_RECORDS;
-    if (p->reduce.app != &mr__app_identity && p->reduce.app != &mr__app_sort) return CELLS_TOTALS;
-    if (f->order.by_mapper) return CELLS_RECORDS;
-    return f->sums || f->table.summary ? CELLS_TOTALS : CELLS_IDENTITY;
-}
-
-/* The header of the input is copied whenever it also names the columns of the output. */
-static void apply_csv_output(struct job *j, const struct mr_settings *s, const struct programs *p)
-{
-    struct table_format *t = &j->format.table;
-    t->csv = (struct csv_format){s->csv_output ? choose_cells(j, s, p) : CELLS_NONE, s->keeps_formulas};
-    bool has_own_columns = t->csv.cells == CELLS_TABS || (p->map.app == &mr__app_sort && s->query && s->query->by);
-    if (t->csv.cells && !has_own_columns && mr__has_names(&j->format) && !s->output_header) t->copies_header = true;
-}
-
-int mr__extras_apply(struct job *j, const struct mr_settings *s, const struct programs *p, struct buf *why)
-{
-    const struct mr_extras *x = &s->extras;
-    struct format *f = &j->format;
-    struct decoder decoder;
-    j->force = x->force;
-    if (s->planning) j->planning = *s->planning;
-    j->update.deletes = s->deletes;
-    j->planning.selects = mr_selects(&s->selection);
-    f->compression = (enum mr_compression)x->compression;
-    f->text = (struct text_format){
-        .normalize = reads_text(f, x, p->map.app),
-        .untouched = x->raw_input,
-        .header = x->header,
-        .encoding = x->encoding ? str_printf("%s", x->encoding) : NULL,
-    };
-    f->order.by_mapper = p->map.app == &mr__app_sort;
-    f->order.map_only = strcmp(j->reduce, "none") == 0;
-    if (f->order.map_only) f->partition = MR_PARTITION_HASH;
-    if (p->reduce.app == &mr__app_sort && !f->order.by_mapper) f->sort_values = true;
-    f->streams_files = f->input == MR_IN_FILES && p->map.command && f->pipe == MR_PIPE_LINES && !f->text.normalize;
-    apply_input(j, s);
-    apply_csv_output(j, s, p);
-    int rc = mr__decoder_open(&decoder, (struct slice){0}, mr__fallback_encoding(x->encoding), why);
-    mr__decoder_close(&decoder);
-    if (rc == 0) rc = parse_keys(f, s, p->map.app, why);
-    bool copies = p->reduce.app == &mr__app_identity || (p->reduce.app == &mr__app_sort && !f->order.by_mapper);
-    f->order.removes_keys = mr__has_internal_keys(j) && (p->reduce.command || copies);
-    return rc;
 }
 
 /* Most settings are tagged fields: u8 tag and bytes32 value, in ascending order of the tags.
@@ -289,7 +157,7 @@ static void code_update(struct codec c, struct job *j)
     code_u64(c, j->update.recipe);
     code_u64(c, j->update.scripts);
     code_at_most(c, j->update.deletes, 1);
-    codec_expect(c, j->update.recipe && j->format.each);
+    codec_expect(c, j->update.recipe && mr__maps_are_final(j));
 }
 
 static void code_planning(struct codec c, struct mr_planning *p)
@@ -308,7 +176,6 @@ static void code_command(struct codec c, struct job *j)
     code_rest(c, words);
     codec_expect(c, words.n > 0 && words.p[words.n - 1] == 0);
     if (!c.reads) return;
-    j->format.each = true;
     put_bytes(&j->command, words);
 }
 
@@ -360,7 +227,7 @@ static void code_field(struct codec c, unsigned tag, struct job *j)
         code_switch(c, &j->planning.selects);
         break;
     case TAG_JOIN:
-        if (c.reads || f->table.join.kind) mr__join_code(c, f);
+        if (c.reads || mr__joins(f)) mr__join_code(c, f);
         break;
     case TAG_PLANNING:
         code_planning(c, &j->planning);
@@ -434,7 +301,7 @@ void mr__extras_code(struct codec c, struct job *j)
     for (uint32_t i = 0; i < f->order.keys_n; i++) mr__sort_key_code(c, &f->order.keys[i]);
     if (c.reads) {
         f->window = j->memory;
-        f->table.summary = summary_of(j);
+        f->table.summary = mr__job_summary(j);
         decode_fields(c.in, j);
     } else {
         encode_fields(c.out, j);

@@ -4,8 +4,8 @@
 
 #include "mr/job/job.h"
 
-/* Sets them from the options and the job's programs. Returns 0, or -EINVAL and `why`. */
-int mr__extras_apply(struct job *j, const struct mr_settings *s, const struct programs *p, struct buf *why);
+/* Returns the built-in program, other than sum, that gets the mapper's values. */
+enum mr_summary mr__job_summary(const struct job *j);
 
 /* Reading fails if a field is invalid. */
 void mr__extras_code(struct codec c, struct job *j);

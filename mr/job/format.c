@@ -3,9 +3,9 @@
 
 #include <stdlib.h>
 
-#include "mr/input/decode.h"
-#include "mr/shuffle/shuffle.h"
-#include "mr/tables/query.h"
+#include "mr/cells/decode.h"
+#include "mr/job/sorted.h"
+#include "mr/job/query.h"
 #include "mr/util.h"
 
 const struct format mr__format_default = {.key_fields = 1, .partition_fields = 1, .separator = '\t'};

@@ -4,11 +4,11 @@
 
 #include "base/codec.h"
 #include "base/base.h"
-#include "mr/input/fields.h"
-#include "mr/tables/number.h"
+#include "mr/cells/fields.h"
+#include "mr/cells/number.h"
 #include "mr/job/sortkey.h"
 #include "mr/settings.h"
-#include "mr/tables/cells.h"
+#include "mr/job/csv_output.h"
 
 #define MR_PARAMS_MAX 256u
 #define MR_FIELDS_MAX 1000u
@@ -39,7 +39,7 @@ static inline const char *mr__summary_verb(enum mr_summary summary)
     return summary == MR_SUMMARY_MEAN ? "averaged" : "summed";
 }
 
-/* What a job may find out for each file (tables/layout.h). */
+/* What a job may find out for each file (job/layout.h). */
 struct layout_format {
     bool finds_header;
     bool finds_separator;              /* the user gave none; the job's separator then becomes that of its first file */
@@ -73,7 +73,7 @@ struct row_rules {
     uint8_t comment;  /* --comment; 0: none */
     bool fills_rows;  /* --fill-rows */
     bool types_pairs; /* The types are those of the fields that the user's mapper prints. */
-    struct buf types; /* each --type with a NUL (tables/types.h) */
+    struct buf types; /* each --type with a NUL (job/types.h) */
 };
 
 /* header.h fills in what depends on the header of the input. */
@@ -85,7 +85,7 @@ struct table_format {
     bool copies_header;                /* --output-header without a text */
     enum mr_summary summary;           /* It follows from the programs, and is not stored. */
     struct mr_join join;
-    struct mr_query *query;            /* tables/query.h; NULL: none */
+    struct mr_query *query;            /* job/query.h; NULL: none */
     char *source;                      /* the first file that has a header; NULL: none */
     struct buf header;                 /* of that file, without its line end */
     struct buf output_header;          /* empty: none */
@@ -130,7 +130,6 @@ struct format {
     bool stateful;                     /* --stateful */
     uint32_t grace_ms;                 /* --grace; 0: the default */
     bool pipefail;                     /* --pipefail */
-    bool each;                         /* the job is one of `mr each` (each.h) */
     bool backup_attempts;              /* --backup-attempts */
     bool streams_files;                /* a command gets each whole file in pieces, so it may have any size */
     uint32_t record_lines;             /* 0, or at least 2 */
@@ -145,17 +144,19 @@ static inline const struct row_rules *mr__rules(const struct format *f)
     return f->table.rules ? f->table.rules : &defaults;
 }
 
-/* Returns true if the mapper's rows have the quotes of CSV. Those of JSON Lines come from tables/json_row.h. */
+/* Returns true if the mapper's rows have the quotes of CSV. Those of JSON Lines come from cells/json_row.h. */
 static inline bool mr__has_quotes(const struct format *f) { return f->input == MR_IN_CSV || f->input == MR_IN_JSONL; }
 
 /* Returns true if the columns of the input have names. */
 static inline bool mr__has_names(const struct format *f) { return f->text.header || f->input == MR_IN_JSONL; }
 
+static inline bool mr__joins(const struct format *f) { return f->table.join.kind != MR_JOIN_NONE; }
+
 /* Returns true if the job's options say that its input is a table. Other lines and pairs are bytes. */
 static inline bool mr__has_cells(const struct format *f)
 {
     return mr__has_quotes(f) || f->text.header || f->separator != '\t' || f->table.columns || f->table.query ||
-           f->table.join.kind;
+           mr__joins(f);
 }
 
 static inline struct dialect mr__input_dialect(const struct format *f)

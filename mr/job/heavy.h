@@ -2,7 +2,7 @@
 #ifndef QFS_MR_HEAVY_H
 #define QFS_MR_HEAVY_H
 
-#include "mr/shuffle/sorted.h"
+#include "mr/job/sorted.h"
 
 #define MR_HEAVY_KEYS 10u
 #define MR_HEAVY_KEY  64u              /* so much of a key is kept */

@@ -2,6 +2,7 @@
 #ifndef QFS_MR_JOB_H
 #define QFS_MR_JOB_H
 
+#include "base/format.h"
 #include "mr/job/format.h"
 #include "mr/job/programs/program.h"
 #include "mr/settings.h"
@@ -39,9 +40,6 @@ struct job {
     uint32_t lab_maps;                 /* how many map tasks it has */
 };
 
-/* Checks the options that concern every task and opens the programs once to see that they are there. 0 or a negative
- * error and `why`. `s` may be NULL. */
-int mr__job_make(const struct mr_options *o, const struct mr_settings *s, struct job *out, struct buf *why);
 /* Applies the memory limit and the timeouts that `o` sets. Returns 0, or -EINVAL and `why`. */
 int mr__job_set_limits(struct job *j, const struct mr_options *o, struct buf *why);
 char *mr__job_id(void);                                            /* a new one, by chance. free() it */
@@ -53,18 +51,23 @@ void mr__job_code(struct codec c, struct job *j);                  /* the same, 
 /* Returns the format in which the job reads --input. It borrows from the job. */
 struct format mr__job_input_format(const struct job *j);
 
+/* Returns a hash of the words of `command` and of --set. */
+uint64_t mr__job_command_hash(const struct job *j);
+
+/* Returns true if each input file has one map task, whose results are published as they are. Such a job has no reduce
+ * task, and its workers keep nothing. */
+static inline bool mr__maps_are_final(const struct job *j) { return j->command.n > 0; }
+
+/* The job's directory, as it was called where the job began. free() it. */
+static inline char *mr__job_home(const struct job *j)
+{
+    return str_printf("%.*s", (int)(strlen(j->attempts) - strlen("/attempts")), j->attempts);
+}
+
 /* In a map-only job, each part takes a range of consecutive map tasks. */
 static inline uint32_t mr__job_part_of_task(const struct job *j, uint32_t no)
 {
     return no < j->maps ? (uint32_t)((uint64_t)no * j->reducers / j->maps) : 0;
 }
-
-struct programs {
-    struct program map, combine, reduce;
-    bool combines;
-    struct mr_lookup *lookup;          /* the other table of a join, which stays from one map task to the next */
-};
-int mr__programs_open(const struct job *j, struct programs *out, struct buf *why);
-void mr__programs_close(struct programs *p);
 
 #endif

@@ -3,9 +3,9 @@
 #define QFS_MR_JOB_SORTKEY_H
 
 #include "base/codec.h"
-#include "mr/input/fields.h"
-#include "mr/tables/forms.h"
-#include "mr/tables/number.h"
+#include "mr/cells/fields.h"
+#include "mr/job/forms.h"
+#include "mr/cells/number.h"
 
 struct decimal;
 struct mr_type;

@@ -5,10 +5,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "mr/job/plan/document.h"
+#include "mr/plan/document.h"
 #include "mr/lab/lab.h"
-#include "mr/job/plan/split.h"
+#include "mr/plan/split.h"
 #include "mr/util.h"
+#include "mr/define/define.h"
 #include "mr/worker/workdir.h"
 
 #define REDUCERS 3u

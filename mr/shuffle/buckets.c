@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "mr/shuffle/arena.h"
-#include "mr/shuffle/sorted.h"
+#include "mr/job/sorted.h"
 #include "mr/util.h"
 
 #define BUCKETS      256U

@@ -4,7 +4,7 @@
 #define QFS_MR_COLLECT_H
 
 #include "mr/job/format.h"
-#include "mr/shuffle/sorted.h"
+#include "mr/job/sorted.h"
 
 struct collect_options {
     uint32_t parts;                    /* partitions, by mr__format_part() */

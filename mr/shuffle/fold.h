@@ -5,7 +5,7 @@
  * each bucket whole (unfold.h). In a chunk, a group is the used bytes of its head, its key, and each word of its state
  * as a count and so many bytes, with the sign in the lowest bit.
  *
- * Dates and long numbers have totals of their own (mr/tables/totals.h), which become one pair for each key. So do all
+ * Dates and long numbers have totals of their own (mr/job/totals.h), which become one pair for each key. So do all
  * groups of a job that does not suit. */
 #ifndef QFS_MR_SHUFFLE_FOLD_H
 #define QFS_MR_SHUFFLE_FOLD_H

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "mr/shuffle/arena.h"
-#include "mr/tables/varint.h"
+#include "mr/cells/varint.h"
 #include "mr/util.h"
 
 #define FIRST_SLOTS 4096U

@@ -8,7 +8,7 @@
 #ifndef QFS_MR_SHUFFLE_GROUPS_H
 #define QFS_MR_SHUFFLE_GROUPS_H
 
-#include "mr/tables/totals.h"
+#include "mr/job/totals.h"
 
 #define MR_INLINE static inline __attribute__((always_inline))
 

@@ -1,8 +1,8 @@
 /* order.c - see order.h. */
 #include "mr/shuffle/order.h"
 
-#include "mr/tables/query.h"
-#include "mr/tables/types.h"
+#include "mr/job/query.h"
+#include "mr/job/types.h"
 #include "mr/util.h"
 
 /* Only with TAB as the separator do the fields of the value continue those of the key. */

@@ -6,7 +6,7 @@
 #define QFS_MR_SHUFFLE_ORDER_H
 
 #include "mr/job/format.h"
-#include "mr/shuffle/sorted.h"
+#include "mr/job/sorted.h"
 
 static inline bool mr__order_wraps(const struct format *f)
 {

@@ -10,11 +10,9 @@
 #ifndef QFS_MR_SHUFFLE_H
 #define QFS_MR_SHUFFLE_H
 
-#include "mr/shuffle/sorted.h"
+#include "mr/job/sorted.h"
 
 #define MR_BLOCK_BYTES  (64u * 1024)
-#define MR_PAIR_MAX     (512u * MIB)   /* key and value together */
-#define MR_KEY_MAX      (256u * MIB)
 #define MR_STORED_MAX   (1024u * MIB)  /* of a pair in a run, which may hold a record again as its encoded sort key */
 
 struct run_range {

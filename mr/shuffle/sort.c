@@ -5,7 +5,7 @@
 
 #include <stdlib.h>
 
-#include "mr/shuffle/sorted.h"
+#include "mr/job/sorted.h"
 #include "mr/util.h"
 
 #define SMALL      24u

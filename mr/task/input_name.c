@@ -3,8 +3,8 @@
 
 #include <sys/stat.h>
 
-#include "mr/job/state/address.h"
-#include "mr/job/plan/unchanged.h"
+#include "mr/plan/state/address.h"
+#include "mr/plan/unchanged.h"
 #include "mr/job/warning.h"
 #include "mr/util.h"
 

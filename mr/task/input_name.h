@@ -7,7 +7,7 @@
 #define QFS_MR_TASK_INPUT_NAME_H
 
 #include "mr/job/programs/program.h"
-#include "mr/job/plan/split.h"
+#include "mr/plan/split.h"
 #include "mr/shuffle/collect.h"
 
 /* Sets the paths in `c` for the file `f`. `*opens_input` says whether a command is known to open its input by name, and

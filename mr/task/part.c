@@ -7,8 +7,8 @@
 #include "mr/input/csv.h"
 #include "mr/shuffle/shuffle.h"
 #include "mr/task/compress.h"
-#include "mr/tables/account.h"
-#include "mr/tables/query.h"
+#include "mr/job/account.h"
+#include "mr/job/query.h"
 #include "mr/util.h"
 
 #define FLUSH_BYTES ((size_t)MIB)

@@ -4,8 +4,8 @@
 
 #include "mr/job/counters.h"
 #include "mr/job/format.h"
-#include "mr/shuffle/sorted.h"
-#include "mr/tables/cells.h"
+#include "mr/job/sorted.h"
+#include "mr/job/csv_output.h"
 
 struct part {
     struct sink sink;

@@ -8,11 +8,11 @@
 #include <unistd.h>
 
 #include "base/affix.h"
-#include "mr/job/state/access.h"
+#include "mr/plan/state/access.h"
 #include "mr/job/warning.h"
 #include "mr/task/part.h"
 #include "mr/task/space.h"
-#include "mr/tables/account.h"
+#include "mr/job/account.h"
 #include "mr/util.h"
 #include "util/listing.h"
 
@@ -28,7 +28,8 @@ char *mr__piece_path(const char *attempts, const struct piece *piece)
 bool mr__pieces_suit(const struct job *j)
 {
     const struct format *f = &j->format;
-    return f->order.map_only && !f->each && (f->compression == MR_COMPRESS_NONE || j->maps <= j->reducers);
+    return f->order.map_only && !mr__maps_are_final(j) &&
+           (f->compression == MR_COMPRESS_NONE || j->maps <= j->reducers);
 }
 
 /* The piece of such a task has the part's header. */

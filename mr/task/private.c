@@ -19,7 +19,7 @@
 
 #include "mr/job/programs/environment.h"
 #include "mr/job/programs/shipped.h"
-#include "mr/job/plan/split.h"
+#include "mr/plan/split.h"
 #include "mr/job/programs/tree.h"
 #include "mr/util.h"
 #include "util/listing.h"

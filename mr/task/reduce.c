@@ -5,12 +5,12 @@
  * line cannot carry: keys with TAB or LF and values with LF, towards a command. */
 #include <stdlib.h>
 
-#include "mr/job/programs/context.h"
+#include "mr/rows/context.h"
 #include "mr/task/environ.h"
-#include "mr/tables/query.h"
+#include "mr/job/query.h"
 #include "mr/task/reporter.h"
 #include "mr/task/stream.h"
-#include "mr/apps/apps.h"
+#include "mr/rows/apps/apps.h"
 #include "mr/util.h"
 
 #define FEED_BYTES  (64u * 1024)

@@ -3,7 +3,7 @@
 #define QFS_MR_SAMPLE_H
 
 #include "mr/job/job.h"
-#include "mr/job/plan/split.h"
+#include "mr/plan/split.h"
 
 /* Runs the map program on pieces of the input and sets job->format.cuts so that the parts are about equally large. The
  * same input and program give the same cuts. Does nothing for other partitioners. Scratch files go to `dir`. 0 or a

@@ -4,10 +4,11 @@
 
 #include "base/codec.h"
 #include "mr/job/job.h"
-#include "mr/job/state/journal.h"
+#include "mr/plan/state/journal.h"
 #include "mr/sched/sched.h"
 #include "mr/shuffle/shuffle.h"
-#include "mr/job/plan/split.h"
+#include "mr/define/programs.h"
+#include "mr/plan/split.h"
 
 #define MR_STDERR_MAX (64u * 1024)     /* of a failed attempt's stderr, its end is kept */
 

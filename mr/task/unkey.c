@@ -1,8 +1,8 @@
-/* unkey.c - see unkey.h. mr/apps/sort.c and mr/apps/grep.c make the keys. */
+/* unkey.c - see unkey.h. mr/rows/apps/sort.c and mr/rows/apps/grep.c make the keys. */
 #include "mr/task/unkey.h"
 
-#include "mr/job/validate.h"
-#include "mr/tables/query.h"
+#include "mr/define/validate.h"
+#include "mr/job/query.h"
 #include "mr/util.h"
 
 static bool repeats(struct mr_unkey *u, struct slice key)

@@ -3,7 +3,7 @@
 #define QFS_MR_TASK_UNKEY_H
 
 #include "mr/job/format.h"
-#include "mr/shuffle/sorted.h"
+#include "mr/job/sorted.h"
 
 struct mr_unkey {
     struct sorted sorted;

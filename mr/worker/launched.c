@@ -15,8 +15,8 @@
 
 #include "io/io.h"
 #include "mr/job/programs/environment.h"
-#include "mr/job/state/jobdir.h"
-#include "mr/job/state/jobfile.h"
+#include "mr/plan/state/jobdir.h"
+#include "mr/plan/state/jobfile.h"
 #include "mr/key.h"
 #include "mr/util.h"
 #include "mr/worker/session.h"

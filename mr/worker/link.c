@@ -4,12 +4,12 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "mr/job/state/address.h"
+#include "mr/plan/state/address.h"
 #include "mr/job/programs/environment.h"
-#include "mr/job/state/jobfile.h"
+#include "mr/plan/state/jobfile.h"
 #include "mr/job/msg.h"
 #include "mr/loop.h"
-#include "mr/job/state/owner.h"
+#include "mr/plan/state/owner.h"
 #include "mr/util.h"
 #include "util/suspend.h"
 
@@ -245,7 +245,7 @@ static void on_closed(struct conn *c, int err)
         return;
     }
     /* The next coordinator can use the output of a map task, but it runs the command of `mr each` again. */
-    mr__worker_end_task(w, w->job.format.each);
+    mr__worker_end_task(w, mr__maps_are_final(&w->job));
     if (w->seek_until == 0) w->seek_until = worker_now(w) + ORPHAN * silence_ns(w);
     worker_arm(w, &w->seek, worker_now(w) + SEEK_NS);
 }

@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "base/address.h"
-#include "mr/job/state/address.h"
+#include "mr/plan/state/address.h"
 #include "mr/job/launched.h"
 #include "mr/job/warning.h"
 #include "mr/util.h"

@@ -2,11 +2,11 @@
 #ifndef QFS_MR_WORKER_STATE_H
 #define QFS_MR_WORKER_STATE_H
 
-#include "mr/job/state/jobdir.h"
-#include "mr/job/state/jobfile.h"
+#include "mr/plan/state/jobdir.h"
+#include "mr/plan/state/jobfile.h"
 #include "mr/job/programs/named.h"
-#include "mr/job/state/owner.h"
-#include "mr/job/state/address.h"
+#include "mr/plan/state/owner.h"
+#include "mr/plan/state/address.h"
 #include "mr/worker/estate.h"
 #include "mr/worker/fetch.h"
 #include "mr/worker/session.h"

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "mr/job/msg.h"
-#include "mr/job/plan/where.h"
+#include "mr/plan/where.h"
 #include "mr/util.h"
 
 static void on_touch(void *arg, uint64_t bytes) { ((struct worker *)arg)->bytes += bytes; }
@@ -28,7 +28,7 @@ static void on_result(void *arg, struct task_result *r)
     bool all_told = w->beats && w->told == w->held_n;
     mr__worker_forget_reduce(w);
     mr__result_encode(&b, r);
-    if (r->phase == SCHED_MAP && r->outcome == TASK_DONE && !w->job.format.each) mr__worker_keep(w, r, 0);
+    if (r->phase == SCHED_MAP && r->outcome == TASK_DONE && !mr__maps_are_final(&w->job)) mr__worker_keep(w, r, 0);
     if (all_told) w->told = w->held_n;
     mr__step_point("worker");
     if (w->welcome) mr__worker_send(w, MR_RESULT, &b);

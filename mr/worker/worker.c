@@ -22,7 +22,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "mr/job/state/address.h"
+#include "mr/plan/state/address.h"
 #include "mr/loop.h"
 #include "mr/util.h"
 #include "mr/worker/workdir.h"

@@ -14,7 +14,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "mr/job/state/owner.h"
+#include "mr/plan/state/owner.h"
 
 #define STEPS_PER_TASK 3
 

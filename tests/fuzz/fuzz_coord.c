@@ -8,8 +8,8 @@
 #include <unistd.h>
 
 #include "mr/coordinator/coord.h"
-#include "mr/job/state/jobdir.h"
-#include "mr/job/state/owner.h"
+#include "mr/plan/state/jobdir.h"
+#include "mr/plan/state/owner.h"
 #include "tests/fuzz/fuzz_job.h"
 
 #define WORKERS 3u

@@ -3,7 +3,7 @@
 #include <zlib.h>
 #include <zstd.h>
 
-#include "mr/apps/words.h"
+#include "mr/cells/words.h"
 #include "mr/lab/lab.h"
 #include "util/unpack.h"
 #include "mr/util.h"

@@ -1,7 +1,7 @@
 /* fuzz_jsonl.c - a list of paths, and lines of JSON. Each row must agree with the tree of Jansson. */
 #include <jansson.h>
 
-#include "mr/tables/json_row.h"
+#include "mr/cells/json_row.h"
 #include "mr/util.h"
 #include "tests/fuzz/fuzz.h"
 

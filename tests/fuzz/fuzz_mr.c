@@ -7,10 +7,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "mr/job/state/chainfile.h"
+#include "mr/plan/state/chainfile.h"
 #include "mr/job/job.h"
-#include "mr/job/state/jobfile.h"
-#include "mr/job/state/journal.h"
+#include "mr/plan/state/jobfile.h"
+#include "mr/plan/state/journal.h"
 #include "mr/shuffle/shuffle.h"
 #include "mr/task/task.h"
 #include "mr/util.h"

@@ -73,6 +73,15 @@ PUBLIC = ("admin/backup/undelete/choice.h admin/backup/undelete/mounted.h admin/
           "raft/log/space/grouping.h raft/log/space/margin.h raft/log/stores/store_change.h raft/reread.h "
           "raft/log/segment_size.h raft/stripe.h raft/trial.h")
 
+
+def ordered(top: str, layers: str, leaves: str, upward: dict[str, str]) -> dict[str, str]:
+    """Lets each of the layers include the earlier ones, and each leaf all layers. The exceptions may only shrink."""
+    names = layers.split()
+    rows = {name: [*names[:i], upward.get(name, "")] for i, name in enumerate(names)}
+    rows |= {leaf: names for leaf in leaves.split()}
+    return {f"{top}/{name}": " ".join([".", *allowed]) for name, allowed in rows.items()}
+
+
 # What each sub-folder may include inside its top-level folder: a sibling, one header of a sibling, or "." for the
 # files directly in the top-level folder.
 SUBFOLDERS = {
@@ -96,24 +105,8 @@ SUBFOLDERS = {
     "mount/quickstat": ". caller",
     "mount/restart": ". caller kernel ops",
     "mount/session": ". caller kernel ops",
-    "mr/sched": ".",
-    "mr/apps": ". job/warning.h job/programs/context.h tables/grouping.h tables/key_text.h tables/rows.h",
-    "mr/input": ". job/format.h job/warning.h",
-    "mr/shuffle": ". job apps/words.h tables/query.h tables/totals.h tables/types.h tables/varint.h",
-    "mr/job": ". apps/apps.h input sched shuffle worker/workdir.h each/each.h each/origin.h each/results.h "
-              "tables/account.h tables/cells.h tables/date.h tables/forms.h tables/join.h tables/key_text.h "
-              "tables/columns.h tables/layout.h "
-              "tables/lookup.h tables/number.h tables/query.h tables/rows.h tables/types.h",
-    "mr/tables": ". input job shuffle apps/apps.h apps/pattern.h apps/unicode.h task/skip.h task/task.h",
-    "mr/each": ". job coordinator/coord.h coordinator/feedback.h coordinator/losses.h coordinator/output.h "
-               "coordinator/reclaim.h coordinator/standby.h coordinator/ticker.h input/source.h task/environ.h "
-               "task/reporter.h task/space.h task/stream.h task/task.h",
-    "mr/task": ". apps input job sched shuffle tables each/each.h each/each_task.h each/named_files.h "
-               "each/results.h",
-    "mr/worker": ". job shuffle task",
-    "mr/coordinator": ". job sched shuffle task worker each tables/account.h tables/audit.h tables/header.h "
-                      "tables/join.h tables/query.h",
-    "mr/lab": ". job shuffle task worker",
+    **ordered("mr", "sched cells job input shuffle plan rows define task worker coordinator", "each join lab",
+              upward={"plan": "worker/workdir.h"}),
     "cli/admin": ". backup/catalog.h",
     "cli/backup": ".",
     "cli/kv": ".",
@@ -132,7 +125,7 @@ SUBFOLDERS = {
 
 # The sub-folders of these folders only group files by subject, unless they have a row above. Every rule treats their
 # files as those of the parent.
-GROUPED = "fs raft/log kv/server kv/store io sim admin/backup admin/client mr/job"
+GROUPED = "fs raft/log kv/server kv/store io sim admin/backup admin/client mr/job mr/plan mr/rows"
 
 # The only folders that may include each library header. Pure folders may call no library at all.
 LIBRARIES = {

@@ -5,7 +5,7 @@
 #include "mr/job/counters.h"
 #include "mr/job/format.h"
 #include "mr/mr.h"
-#include "mr/shuffle/sorted.h"
+#include "mr/job/sorted.h"
 
 enum program_role { PROGRAM_MAP, PROGRAM_COMBINE, PROGRAM_REDUCE, PROGRAM_EACH };
 extern const char *const mr__role_names[4];
@@ -17,30 +17,24 @@ struct program {
     void *shared;                      /* dlopen's */
 };
 
-/* `text` is as the user gave it (mr.h, struct mr_options); it must outlive the program. 0 or a negative error and
- * `why`: no such program, not a shared object of this ABI, without the function that the role needs. */
-int mr__program_open(const char *text, enum program_role role, struct program *out, struct buf *why);
-void mr__program_close(struct program *p);
 bool mr__program_is_built_in(const char *text);
 bool mr__program_is_shared_object(const char *text);
 
 /* The name of a built-in program such as count or join may be that of a user's command. A job therefore
  * stores it with this prefix, so that every worker runs the same program whatever its PATH. */
 #define MR_BUILT_IN "builtin:"
-#define MR_JOIN_PROGRAM MR_BUILT_IN "join" /* It is neither an application nor a command; see tables/join_task.h. */
+#define MR_JOIN_PROGRAM MR_BUILT_IN "join" /* It is neither an application nor a command; see join/task.h. */
 #define MR_SUMMARY_PROGRAM MR_BUILT_IN "summary"
 /* Returns the path of the program of this name among the --file options `files` or in PATH, or NULL. The caller frees
  * it. */
 char *mr__program_find(const char *name, const char *const *files, size_t files_n);
+bool mr__program_exists(const char *name, const char *const *files, size_t files_n);
 /* Returns the prefixed name of the built-in program that `text` stands for. Returns `text` itself, which may be NULL,
  * if it is no such name, or if PATH or the --file options `files` have a program of that name. */
 const char *mr__program_resolve(const char *text, const char *const *files, size_t files_n);
 /* `text` may be NULL. */
 enum mr_summary mr__program_summary(const char *text);
 
-/* The parameters (--set) that a shipped program knows, with blanks between them; NULL: it is none of ours, which may know
- * any. */
-const char *mr__program_params(const struct program *p);
 /* What stands for `text` wherever it is run: a shared object gets its absolute path. free() it. */
 char *mr__program_absolute(const char *text);
 

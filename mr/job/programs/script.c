@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "mr/input/decode.h"
+#include "mr/cells/decode.h"
 #include "mr/util.h"
 
 #define BREAKS      " \t\n;|&<>()`="

@@ -8,7 +8,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "mr/job/state/jobfile.h"
 #include "mr/job/programs/script.h"
 #include "mr/job/programs/tree.h"
 #include "mr/util.h"
@@ -204,7 +203,7 @@ int mr__shipped_store(struct job *j, uint32_t epoch, struct buf *why)
 /* ---- programs ---- */
 
 /* Returns the path of the regular file that a task finds under a relative name, or NULL. The caller frees it. */
-static char *find_program(const struct job *j, const char *name)
+char *mr__shipped_find(const struct job *j, const char *name)
 {
     struct stat st;
     char *first = mr__str(slice_of(name, strcspn(name, "/")));
@@ -217,32 +216,4 @@ static char *find_program(const struct job *j, const char *name)
     if (path && (stat(path, &st) == 0 ? S_ISREG(st.st_mode) : !*rest)) return path;
     free(path);
     return NULL;
-}
-
-int mr__shipped_open_program(const struct job *j, const char *text, enum program_role role, struct program *out,
-                             struct buf *why)
-{
-    if (j->files.count == 0 || mr__program_is_built_in(text)) return mr__program_open(text, role, out, why);
-    const char *start = text + strspn(text, " \t");
-    char *word = mr__str(slice_of(start, strcspn(start, " \t\n;|&<>")));
-    bool shared = mr__program_is_shared_object(text);
-    const char *name = shared ? base_name(word) : word + (strncmp(word, "./", 2) == 0 ? 2 : 0);
-    char *path = find_program(j, name);
-    int rc = -ENOENT;
-
-    *out = (struct program){0};
-    if (shared) {
-        rc = mr__program_open(path ? path : text, role, out, why);
-    } else if (path) {
-        out->command = text;
-        rc = mr__script_check(path, why);
-    } else if (*word != '/' && strchr(word, '/') && !strpbrk(word, "$~=`'\"(")) {
-        buf_printf(why, "with --file, a task's directory holds only those files; add --file %s and write --%s ./%s",
-                   word, role == PROGRAM_EACH ? "" : mr__role_names[role], base_name(word));
-    } else {
-        rc = mr__program_open(text, role, out, why);
-    }
-    free(path);
-    free(word);
-    return rc;
 }

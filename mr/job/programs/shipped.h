@@ -32,9 +32,8 @@ char *mr__shipped_path(const struct job *j, uint32_t index);
  * of the shipped files, so it is a directory in which nothing is found. */
 static inline const char *mr__shipped_search_root(const struct job *j) { return j->files.count ? "/dev/null" : j->cwd; }
 
-/* Like mr__program_open(), but the program may be one of the job's files. */
-int mr__shipped_open_program(const struct job *j, const char *text, enum program_role role, struct program *out,
-                             struct buf *why);
+/* Returns the path of the file with this name, or NULL. The caller frees it. */
+char *mr__shipped_find(const struct job *j, const char *name);
 
 /* Creates `to` with the content, permissions and modification time of `from`. Its owner may always read and execute it.
  */

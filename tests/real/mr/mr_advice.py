@@ -146,11 +146,12 @@ ROWS = [
 
 FOLLOWED = []
 # A new piece of advice in these files fails the test until it is followed here.
-SOURCES = ("mr/*.c", "mr/apps/*.c", "mr/input/*.c", "mr/job/*.c", "mr/shuffle/*.c", "mr/tables/*.c", "mr/task/map.c",
-           "mr/task/part.c", "mr/job/plan/split.c", "mr/job/state/handoff.c", "cli/mr/mr.c", "cli/mr/mr_options.c")
-# old_jobs.py, mr_figures.py, mr_workers.py and mr_complete.py follow these.
+SOURCES = ("mr/*.c", "mr/cells/*.c", "mr/input/*.c", "mr/job/*.c", "mr/shuffle/*.c", "mr/rows/**/*.c", "mr/join/*.c",
+           "mr/define/define.c", "mr/define/validate.c", "mr/task/map.c", "mr/task/part.c", "mr/plan/split.c",
+           "mr/coordinator/audit.c", "mr/coordinator/handoff.c", "cli/mr/mr.c", "cli/mr/mr_options.c")
+# old_jobs.py, mr_figures.py, mr_workers.py, mr_join.py and mr_complete.py follow these.
 UNREACHED = ("started by another release", "a summary keeps the table of --with in memory",
-             "ports needs a free port", "is a volume or a mount point")
+             "ports needs a free port", "is a volume or a mount point", "no row of the input has a match")
 
 
 def write_input(data):

@@ -9,7 +9,7 @@
 #include <sys/wait.h>
 
 #include "mr/mr.h"
-#include "mr/job/state/owner.h"
+#include "mr/plan/state/owner.h"
 #include "tests/unit/deadline.h"
 #include "tests/unit/mr/test_mr.h"
 

@@ -2,7 +2,7 @@
 #include <zlib.h>
 
 #include "mr/coordinator/fit.h"
-#include "mr/job/plan/cut.h"
+#include "mr/plan/cut.h"
 #include "mr/util.h"
 #include "tests/unit/mr/test_mr.h"
 

@@ -4,7 +4,7 @@
 #include <zstd.h>
 
 #include "mr/shuffle/shuffle.h"
-#include "mr/job/plan/split.h"
+#include "mr/plan/split.h"
 #include "util/unpack.h"
 #include "tests/unit/mr/test_mr.h"
 

@@ -229,7 +229,7 @@ static void shared_object(void **state)
         print_message("skipped: shared_object: there is no cc, or no QFS_SOURCE\n");
         skip();
     }
-    char *cmd = str_printf("cc -O1 -shared -fPIC -I '%s' -o app.so '%s/mr/apps/wc.c'", source, source);
+    char *cmd = str_printf("cc -O1 -shared -fPIC -I '%s' -o app.so '%s/mr/rows/apps/wc.c'", source, source);
     shell(cmd);
     char *app = str_printf("%s", in_dir("app.so"));
     const char *inputs[] = {in_glob()};

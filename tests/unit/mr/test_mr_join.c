@@ -1,8 +1,9 @@
 /* The parts of a join: its hash table, the form of its rows, its reducer's spill file and its stored definition. */
-#include "mr/tables/account.h"
-#include "mr/tables/join.h"
-#include "mr/tables/join_rows.h"
-#include "mr/tables/join_task.h"
+#include "mr/job/account.h"
+#include "mr/job/join.h"
+#include "mr/join/join_rows.h"
+#include "mr/define/define.h"
+#include "mr/join/tasks.h"
 #include "tests/unit/mr/test_mr.h"
 
 #define KEYS      700U

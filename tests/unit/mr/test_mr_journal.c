@@ -1,9 +1,9 @@
 /* The journal and a job's description: what is written is read, a torn or damaged end is as if it had not been written,
  * garbage is refused; paths under another mount point. */
-#include "mr/job/state/chainfile.h"
+#include "mr/plan/state/chainfile.h"
 #include "mr/job/heavy.h"
-#include "mr/job/state/jobfile.h"
-#include "mr/job/state/journal.h"
+#include "mr/plan/state/jobfile.h"
+#include "mr/plan/state/journal.h"
 #include "tests/unit/mr/test_mr.h"
 
 struct got {

@@ -1,7 +1,7 @@
 /* The manifest of `mr each --update`: later records win, and damage or a hostile name ends the log. */
 #include "mr/each/manifest.h"
 #include "mr/each/naming.h"
-#include "mr/each/origin.h"
+#include "mr/plan/origin.h"
 #include "tests/unit/mr/test_mr.h"
 
 static void put(struct buf *log, const char *input, uint64_t recipe, const char *result)

@@ -11,7 +11,7 @@
 
 #include "mr/worker/estate.h"
 #include "mr/coordinator/output.h"
-#include "mr/job/state/owner.h"
+#include "mr/plan/state/owner.h"
 #include "mr/worker/workdir.h"
 #include "tests/unit/mr/test_mr.h"
 

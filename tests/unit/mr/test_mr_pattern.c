@@ -1,7 +1,7 @@
 /* On ASCII text, grep's patterns must mean what they mean to the C library. */
 #include <regex.h>
 
-#include "mr/apps/pattern.h"
+#include "mr/cells/pattern.h"
 #include "tests/unit/mr/test_mr.h"
 
 #define PICK(r, list) (list)[prng_below(r, sizeof(list) / sizeof *(list))]

@@ -4,7 +4,7 @@
 
 #include "mr/worker/estate.h"
 #include "mr/worker/fetch.h"
-#include "mr/job/state/jobdir.h"
+#include "mr/plan/state/jobdir.h"
 #include "mr/job/msg.h"
 #include "mr/job/warning.h"
 #include "mr/coordinator/resume.h"

@@ -5,7 +5,8 @@
 #include "mr/shuffle/collect.h"
 #include "mr/job/programs/program.h"
 #include "mr/shuffle/shuffle.h"
-#include "mr/job/plan/split.h"
+#include "mr/define/programs.h"
+#include "mr/plan/split.h"
 #include "tests/unit/mr/test_mr.h"
 
 static struct counters counters;

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "mr/input/scan.h"
+#include "mr/cells/scan.h"
 
 #define ROUNDS     20000U
 #define TEXT_BYTES 4096U

@@ -1,7 +1,7 @@
 /* Sorting entries: against qsort() on keys of few letters (long common beginnings, zeros), on sorted, reversed and
  * adversarial orders; and the two functions that place a key. */
 #include "mr/shuffle/buckets.h"
-#include "mr/shuffle/sorted.h"
+#include "mr/job/sorted.h"
 #include "tests/unit/mr/test_mr.h"
 
 static int by_all(const void *x, const void *y)

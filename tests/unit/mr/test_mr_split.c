@@ -1,7 +1,7 @@
 /* Splits: whatever the cut and the text, the chunks of all splits are the file's lines, each once, in order. */
 #include <fcntl.h>
 
-#include "mr/job/plan/split.h"
+#include "mr/plan/split.h"
 #include "tests/unit/mr/test_mr.h"
 
 static int64_t mtime_of(const char *path, uint64_t *size)

@@ -4,7 +4,7 @@
 #include "mr/shuffle/fold.h"
 #include "mr/shuffle/groups.h"
 #include "mr/shuffle/unfold.h"
-#include "mr/tables/varint.h"
+#include "mr/cells/varint.h"
 #include "tests/unit/mr/test_mr.h"
 
 #define VALUES_MAX 11U

@@ -5,6 +5,7 @@
 
 #include "mr/coordinator/coord.h"
 #include "mr/job/msg.h"
+#include "mr/define/define.h"
 #include "mr/task/task.h"
 #include "tests/unit/mr/test_mr.h"
 

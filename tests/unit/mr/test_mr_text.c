@@ -1,8 +1,8 @@
 /* However a text file is encoded and split, its splits together deliver each record of the clean file exactly once. */
 #include "mr/coordinator/progress.h"
-#include "mr/input/decode.h"
-#include "mr/job/plan/split.h"
-#include "mr/tables/layout.h"
+#include "mr/cells/decode.h"
+#include "mr/plan/split.h"
+#include "mr/job/layout.h"
 #include "tests/unit/mr/test_mr.h"
 
 #define ROUNDS 600

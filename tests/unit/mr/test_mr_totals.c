@@ -1,5 +1,5 @@
 /* test_mr_totals.c - totals that have passed from one task to another. */
-#include "mr/tables/totals.h"
+#include "mr/job/totals.h"
 #include "tests/unit/mr/test_mr.h"
 
 /* `expected` is NULL if the two cells have no maximum. */

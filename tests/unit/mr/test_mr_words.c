@@ -1,6 +1,6 @@
 /* Words: maximal runs of letters, ASCII and beyond; never past the end of the text, whatever the bytes. Small helpers,
  * too. */
-#include "mr/apps/words.h"
+#include "mr/cells/words.h"
 #include "tests/unit/mr/test_mr.h"
 
 static char *words_of(const char *text, size_t n)
