@@ -246,12 +246,14 @@ static int add_stores(struct node_args *a, const struct option_list *paths)
     return EXIT_OK;
 }
 
-static int parse_options(int argc, char **argv, struct node_options *o)
+static int parse_options(int argc, char **argv, bool has_defaults, struct node_options *o)
 {
+    struct command_line line = command_line;
+    line.has_defaults = has_defaults;
     free(o->stores.items);
     *o = (struct node_options){.node = {.config.node = {.lease_reads = true, .form_ms = FORM_MS}, .level = TRACE_INFO}};
     o->node.ssd_cache_bytes = LOG_HOT_UNLIMITED;
-    return options_parse(&command_line, argc, argv, o, NULL);
+    return options_parse(&line, argc, argv, o, NULL);
 }
 
 /* ---- --config ---- */
@@ -308,7 +310,7 @@ static int apply_config(int argc, char **argv, const struct node_conf *conf, str
     for (int i = 1; i <= argc; i++) option_list_add(&line, argv[i]);
     int count = (int)line.count - 1;
     code = cli_identity_option(&count, (char **)line.items);
-    if (!code) code = parse_options(count - 1, (char **)line.items + 1, o);
+    if (!code) code = parse_options(count - 1, (char **)line.items + 1, true, o);
     free(line.items);
     return code;
 }
@@ -336,7 +338,7 @@ int cmd_node(int argc, char **argv)
     struct node_conf conf = {0};
     struct buf words = {0};
     io_require_allocations();
-    int code = parse_options(argc, argv, &o);
+    int code = parse_options(argc, argv, false, &o);
     if (!code && o.config) code = read_config(o.config, &conf);
     if (!code && o.config && !o.get) code = apply_config(argc, argv, &conf, &words, &o);
     if (!code) code = o.get ? print_setting(&o, &conf) : run(&o);

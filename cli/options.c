@@ -134,6 +134,7 @@ struct parser {
     struct option_name names[OPTIONS_MAX];
     struct option longs[OPTIONS_MAX + 2];
     char shorts[2 * OPTIONS_MAX + 4];
+    const char *values[OPTIONS_MAX]; /* the latest of each row, or NULL */
     unsigned count;
 };
 
@@ -198,11 +199,38 @@ static int refuse_option(const struct parser *p, void *args, const char *word)
     return usage_error(command, "there is no option '%s'%s", word, phrase);
 }
 
-static int take_option(const struct parser *p, unsigned index, void *args, struct parsed_line *out)
+/* A later setting replaces an earlier one, but a command must not drop one of two targets. The word that --help shows
+ * for the value tells which it is. The places where a command keeps its own files are settings. */
+static bool takes_one_value(const struct option_row *row)
+{
+    static const char targets[] = "CLUSTER CODE DIR FILE GROUP HOST ID JOB KEY MEMBER PATH START TASK";
+    const char *word = strrchr(row->name, ' ');
+    const bool is_text = row->kind == OPTION_TEXT || row->kind == OPTION_PATH;
+    if (text_word_position("--pidfile --state --workdir", option_name(row).spelling) >= 0) return false;
+    return row->once || (is_text && word && text_word_position(targets, word + 1) >= 0);
+}
+
+/* Rows such as -C and --dir share a field. */
+static int refuse_second_value(const struct parser *p, unsigned index, const char *value)
+{
+    const struct option_row *rows = p->line->options;
+    if (!value || p->line->has_defaults || !takes_one_value(&rows[index])) return 0;
+    for (unsigned i = 0; i < p->count; i++) {
+        const bool is_alias = rows[i].field.size && rows[i].field.offset == rows[index].field.offset &&
+                              rows[i].kind == rows[index].kind && rows[i].kind != OPTION_CALL;
+        if ((i == index || is_alias) && p->values[i] && strcmp(p->values[i], value) != 0)
+            return usage_error(p->line->name, "%s takes one value, but got '%s' and '%s'; run one command for each",
+                               p->names[index].spelling, p->values[i], value);
+    }
+    return 0;
+}
+
+static int take_option(struct parser *p, unsigned index, void *args, struct parsed_line *out)
 {
     const struct option_row *row = &p->line->options[index];
     const char *spelling = p->names[index].spelling, *value = optarg;
-    if (row->once && out->given[index]) return usage_error(p->line->name, "%s can be given only once", spelling);
+    if (refuse_second_value(p, index, value)) return EXIT_USAGE;
+    p->values[index] = value;
     out->given[index] = true;
     int code = options_store(p->line->name, spelling, row, args, value);
     return code || !p->line->observe ? code : p->line->observe(args, row, value);
@@ -216,7 +244,7 @@ static const char *verb_so_far(const struct parsed_line *parsed, const char *arg
     return help_describes(line->name, line->usage, word) ? word : NULL;
 }
 
-static int take_words(const struct parser *p, int argc, char **argv, void *args, struct parsed_line *out)
+static int take_words(struct parser *p, int argc, char **argv, void *args, struct parsed_line *out)
 {
     const struct command_line *line = p->line;
     int code = 0;

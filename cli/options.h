@@ -40,7 +40,7 @@ struct option_row {
     /* Returns NULL, or what the option needs, such as "a host name". Without a field it gets all the arguments. */
     const char *(*call)(void *field, const char *value);
     const char *verbs; /* the subcommands that take the option, separated by spaces; NULL means all */
-    bool once;         /* a second use is an error */
+    bool once;         /* It takes no second, different value. See takes_one_value() for the rows that need no mark. */
     bool required;     /* by every subcommand that takes it */
     unsigned tag;      /* for the command's own use */
 };
@@ -79,6 +79,7 @@ struct command_line {
     int (*observe)(void *args, const struct option_row *row, const char *word);
     const char *(*advise)(void *args, const char *word);
     void (*more_help)(void);
+    bool has_defaults; /* The first words come from a file, so any later value replaces an earlier one. */
 };
 
 struct parsed_line {

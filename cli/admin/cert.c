@@ -140,7 +140,8 @@ static const char *take_serial(void *serial, const char *value)
 
 static const struct option_row options[] = {
     {"--ca DIR", OPTION_TEXT, FIELD(request.ca), "the directory of the CA", .verbs = "init issue revoke"},
-    {"--name NAME", OPTION_TEXT, FIELD(request.name), "the name of the identity", .verbs = "issue revoke"},
+    {"--name NAME", OPTION_TEXT, FIELD(request.name), "the name of the identity", .verbs = "issue revoke",
+     .once = true},
     {"--role ROLE", OPTION_CALL, FIELD(request.role), "node, admin, read-write or read-only", .call = take_role,
      .verbs = "issue", .required = true},
     {"--volume PATH", OPTION_PATH, FIELD(volume), "confine the identity to this volume", .verbs = "issue"},
