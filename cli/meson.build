@@ -32,6 +32,7 @@ cli_sources = files(
   'backup/resolve.c',
   'backup/rollback.c',
   'backup/rollback_holds.c',
+  'backup/safeguard.c',
   'backup/snapshot.c',
   'backup/undelete.c',
   'backup/undelete_check.c',

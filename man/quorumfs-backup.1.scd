@@ -77,16 +77,17 @@ A killed backup may leave a file .quorumfs-\*.partial, which you can delete.
 
 *--replace*
 	Replace all files of the volume _DIR_, which keeps its settings and snapshots. The command first takes a snapshot,
-	and prints how to undo the restore. It refuses an archive that omits the volume's files. See BACKUP.md.
+	and prints how to undo the restore. BACKUP.md lists the archives that it refuses.
 
 *--force*, *--no-undo*
-	With *--replace*, these work as for *undelete --replace*. *--no-undo* needs a regular file.
+	With *--replace*, these work as for *undelete --replace*. *--force* also accepts an archive of another path, or one
+	that lacks damaged files. *--no-undo* needs a regular file.
 
 *--files-only*
 	Restore volumes as plain directories, and set no quotas.
 
-*restore* refuses absolute paths, .. and paths through symlinks. If an archive names a file twice, the
-later member replaces the earlier, as in tar.
+*restore* refuses absolute paths, .., paths through symlinks and a later part of *tar --multi-volume*. If an archive
+names a file twice, the later member replaces the earlier, as in tar.
 
 Volumes get the limits, options and schedules that they had when the backup ran, even with *--snapshot*. That needs the
 role *admin*. A target that is a volume keeps its settings, and gets those that it lacks.

@@ -36,13 +36,15 @@ See VOLUMES.md. All subcommands but *list* and *export* need the role admin. *--
 *volume release* _PATH_ [*--force*]
 	Take the volume from a silent holder. *--force* also accepts the files of an unfinished rollback or restore.
 
-*volume delete* _PATH_ [*--recursive* [*--yes*] [*--force*]]
+*volume delete* _PATH_ [*--recursive* [*--yes*] [*--force*] [*--no-undo*]]
 	Remove an empty volume that has no snapshots of its own. With *--recursive*, also delete its files and snapshots.
-	The command then says what it will delete, and asks on the terminal unless *--yes* is given. It refuses a volume
-	that has a live holder, and without *--force* one that has locks. It can be repeated after an interruption.
+	The command then asks on the terminal unless *--yes* is given. If no snapshot of the cluster has the files, *--yes*
+	also needs *--no-undo*, unless the volume has *--no-snapshots*. The command refuses a volume that has a live holder
+	or whose service has not been stopped, and without *--force* one that has locks.
 
 *volume rollback* _PATH_ _NAME_ [*--dry-run*] [*--force*] [*--no-undo*] [*--no-verify*]
-	Return a volume to a snapshot, as *undelete --replace --from* _NAME_ does. See SNAPSHOTS.md.
+	Return a volume to a snapshot, as *undelete --replace --from* _NAME_ does. A snapshot in which the volume was
+	unfinished needs *--force*. See SNAPSHOTS.md.
 
 *volume clone* _PATH_ _TARGET_ [*--from* _NAME_] [*--size* _SIZE_] [*--files* _N_]
 	Make a volume that shares the data of another, as it is now or in a snapshot. The clone fails if its files exceed

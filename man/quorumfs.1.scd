@@ -44,6 +44,8 @@ units are binary, so 10G, 10g, 10GB, 10Gi and 10GiB are the same.
 *--version*
 	In place of a command, print the version.
 
+An option that names a target, such as *-C*, *--volume* or *--output*, is refused with two different values.
+
 # PATHS
 
 The commands *kv*, *backup* and *restore* take paths in the cluster. With the cluster mounted at /mnt/quorumfs, each of
@@ -56,11 +58,15 @@ these names the same directory:
 	A path of this machine that leads into a mount means that location.
 
 *./ann*
-	If the current directory is /mnt/quorumfs/home, a path that begins with ./ starts there.
+	If the current directory is /mnt/quorumfs/home, a path that begins with ./ starts there. Outside a mount,
+	such a path is refused.
 
 *ann*
 	With *-C* _CLUSTER_:/home, paths start at /home. They also do if the command runs without *-C* inside a mount that
 	shows only /home.
+
+In /mnt/quorumfs/staging, the name *db* could mean /db or /staging/db. *volume delete*, *volume rollback*, *restore
+--replace* and *snapshot delete* refuse it if /db exists. Other commands that take a directory refuse it if both exist.
 
 # COMMANDS
 
@@ -137,8 +143,8 @@ these names the same directory:
 	*lock --wait* did not get the lock in time.
 
 *7*
-	The command has finished, but its result is incomplete. Either damaged files were left out, or a volume is missing
-	because the scheduled snapshot omits it. *backup --from-survivor* also exits with 7 if it has found other damage.
+	The command has finished, but its result is incomplete. Damaged files were left out, a volume is unfinished, or the
+	scheduled snapshot omits one. *backup --from-survivor* also exits with 7 if it has found other damage.
 
 # EXAMPLES
 

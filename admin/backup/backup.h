@@ -55,7 +55,7 @@ struct backup_restoring {
 /* The part for undelete, rollbacks and clones. The caller sets the first four fields. */
 struct backup_copying {
     uint32_t caller;     /* the user who runs undelete */
-    bool despite_locks;  /* backup_replace() also replaces locked files. */
+    bool despite_locks;  /* --force: locked files are replaced too. See also replacing.h. */
     struct omap *copied; /* Unless NULL, it gets the files that undelete takes, or would take; see job.h. */
     struct omap *links;  /* Unless NULL, it lets several calls of backup_replace() restore the names of one file. */
     uint64_t kept;       /* entries that differ from the snapshot, and that undelete left alone */
@@ -82,11 +82,12 @@ struct backup_job {
     uint64_t unpaced_bytes; /* that may be written before backup__await_coding() */
     bool has_offered_parity;
     struct backup_progress progress;
-    const char *action; /* for messages */
-    uint64_t damaged;   /* files that were left out because they have lost data */
-    uint64_t omitted;   /* volumes that the result lacks, because its snapshot is a scheduled one */
-    bool changed;       /* The job has begun to change the tree. */
-    int err;            /* the first failure */
+    const char *action;  /* for messages */
+    uint64_t damaged;    /* files that were left out because they have lost data */
+    uint64_t omitted;    /* volumes that the result lacks, because its snapshot is a scheduled one */
+    uint64_t unfinished; /* volumes that were unfinished when the archive was made */
+    bool changed;        /* The job has begun to change the tree. */
+    int err;             /* the first failure */
     char message[BACKUP_MESSAGE_MAX];
 };
 
@@ -103,6 +104,9 @@ struct backup_input {
     const char *name;
 };
 int backup_restore(struct backup_job *job, const struct backup_input *inputs, size_t count, const char *dir);
+
+/* Returns whether a restore has failed to replace this volume, and nobody has changed it since. The job holds it. */
+bool backup_has_only_leftovers(struct backup_job *job, uint64_t volume, const char *path);
 
 /* A search for the files whose data is lost. */
 struct backup_check {

@@ -3,10 +3,12 @@
 
 #include <inttypes.h>
 #include "admin/backup/compression.h"
+#include "admin/backup/drafts.h"
 #include "admin/backup/fetch.h"
 #include "admin/backup/increment.h"
 #include "admin/backup/quotas.h"
 #include "admin/backup/unreadable.h"
+#include "admin/backup/volume_fit.h"
 #include "admin/backup/archive/writer.h"
 #include "base/format.h"
 #include "kv/proto/kept.h"
@@ -139,7 +141,7 @@ static void check_increment(struct creation *c)
 {
     struct backup__scan scan;
     backup__scan_open(&scan, c->job, c->trees[1], &c->dir);
-    for (uint64_t page = 1; backup__scan_next(&scan); page = scan.pages) {
+    for (uint64_t page = 1; backup__drafts_skip(&scan); page = scan.pages) {
         if (scan.pages != page) check_members(c);
         take_member(c, &scan.member);
     }
@@ -229,11 +231,36 @@ static void warn_of_kept_pages(struct creation *c)
     kv_kept_explain(buf_slice(&list), "this backup", pass_warning, c->job);
 }
 
-static void describe_time(const struct backup_job *job, struct backup__member *top)
+static bool is_in_unfinished_volume(struct backup_job *job, const struct backup__member *top)
 {
-    SCOPED_BUF text = {0};
-    buf_printf(&text, "%" PRIu64, job->archive.time_s);
-    backup__member_add_xattr(top, slice_str(TIME_XATTR), buf_slice(&text));
+    const uint64_t tag = job->snapshot ? fs_snapshot_tag(job->snapshot->id) : 0;
+    struct fs_volume_settings around;
+    if (backup__member_is_volume(top) || !backup__settings_of(job, top->attr.ino | tag, &around)) return false;
+    const struct fs_attr root = {.ino = around.volume.id, .mode = S_IFDIR, .has_xattr = true};
+    return job->snapshot ? backup_unfinished(job, job->snapshot, &root) != 0 : around.volume.unfinished;
+}
+
+static void describe_top(struct creation *c, struct backup__member *top)
+{
+    SCOPED_BUF time = {0}, origin = {0};
+    buf_printf(&time, "%" PRIu64, c->job->archive.time_s);
+    backup__member_add_xattr(top, slice_str(TIME_XATTR), buf_slice(&time));
+    backup__put_identity(&origin, &top->attr);
+    backup__put_absolute(&origin, buf_slice(&c->dir), slice_str(""));
+    backup__member_add_xattr(top, slice_str(ORIGIN_XATTR), buf_slice(&origin));
+    if (is_in_unfinished_volume(c->job, top))
+        backup__member_add_xattr(top, slice_str(IN_UNFINISHED_XATTR), slice_str("1"));
+}
+
+static void report_excluded(struct creation *c, struct backup__member *volume)
+{
+    if (volume->path.n)
+        backup__warn(c->job, "the volume " PATH_FORMAT " is empty in this backup, because snapshots leave it out",
+                     backup__text(&volume->path));
+    else
+        backup_fail(c->job, -ENODATA,
+                    "no snapshot has the files of the volume '/%.400s'; back it up without --snapshot",
+                    backup__text(&c->dir));
 }
 
 static void write_tree(struct creation *c, int fd, bool compress)
@@ -245,16 +272,17 @@ static void write_tree(struct creation *c, int fd, bool compress)
     if (c->job->since && c->job->archive.skip_damaged) check_increment(c);
     if (c->job->since) write_removals(c);
     backup__scan_open(&scan, c->job, c->trees[1], &c->dir);
-    for (uint64_t page = 1; backup__scan_next(&scan); page = scan.pages) {
+    for (uint64_t page = 1; backup__drafts_skip(&scan); page = scan.pages) {
         if (scan.pages != page) write_members(c);
         if (backup__member_is_unscheduled(&scan.member))
             backup__warn_of_omitted(c->job, &scan.member.path);
         else if (c->job->snapshot && backup__member_is_excluded(&scan.member))
-            backup__warn(c->job, "the volume " PATH_FORMAT " is empty in this backup, because snapshots leave it out",
-                         scan.member.path.n ? backup__text(&scan.member.path) : ".");
+            report_excluded(c, &scan.member);
         backup__quotas_describe(c->job, &scan.member);
         backup__compression_describe(c->job, &scan.member);
-        if (!scan.member.path.n) describe_time(c->job, &scan.member);
+        if (!scan.member.path.n) describe_top(c, &scan.member);
+        if (backup__member_is_unfinished(&scan.member))
+            backup__warn_of_unfinished(c->job, scan.member.path.n ? &scan.member.path : &c->dir);
         take_member(c, &scan.member);
     }
     write_members(c);

@@ -2,7 +2,7 @@
 #include "admin/backup/demand.h"
 
 #include "admin/backup/increment.h"
-#include "admin/backup/archive/reader.h"
+#include "admin/backup/volumes.h"
 #include "util/lz4_block.h"
 
 /* Once so many paths are remembered, a further small file does not count. */
@@ -89,8 +89,7 @@ int backup__demand_add(struct backup__demand *d, struct backup_job *job, int fd)
     backup__reader_open(&reader, job, fd);
     if (job->archive.base_id && backup__reader_next(&reader)) subtract_removals(d, &reader);
     while (backup__reader_next(&reader)) {
-        if (d->carried) backup__carried_note(d->carried, &reader);
-        if (d->carried && !reader.repeated) backup__volumes_admit(d->carried->volumes, &reader.member);
+        if (d->observer) d->observer->see(d->observer, &reader);
         if (!reader.repeated) add_member(d, &reader);
     }
     backup__reader_close(&reader);

@@ -4,15 +4,20 @@
 #ifndef QFS_BACKUP_DEMAND_H
 #define QFS_BACKUP_DEMAND_H
 
-#include "admin/backup/carried.h"
+#include "admin/backup/archive/reader.h"
 
 #define RESTORE_WRITE_BYTES ((size_t)MIB)
+
+/* It sees each member before its data is read. */
+struct backup__observer {
+    void (*see)(struct backup__observer *self, const struct backup__reader *reader);
+};
 
 struct backup__demand {
     /* The caller sets these three fields and zeroes the rest. */
     bool compresses; /* The data counts as it would be stored with compression. */
     bool has_increments;
-    struct backup__carried *carried; /* notes the members, and its volumes admit them; may be NULL */
+    struct backup__observer *observer; /* may be NULL */
 
     uint64_t bytes, peak;
     uint64_t peak_files;         /* the most files and directories at a time; only for a restore that replaces */

@@ -44,6 +44,13 @@ void backup__warn_of_omitted(struct backup_job *job, struct buf *path)
                  path->n ? backup__text(path) : ".");
 }
 
+void backup__warn_of_unfinished(struct backup_job *job, struct buf *path)
+{
+    job->unfinished++;
+    backup__warn(job, "the volume " PATH_FORMAT " is unfinished in this backup, and may lack files",
+                 path->n ? backup__text(path) : ".");
+}
+
 void backup__note_copied(struct backup_job *job, const struct fs_attr *attr, struct slice within)
 {
     if (job->copy.copied && S_ISREG(attr->mode) && attr->size)

@@ -24,6 +24,9 @@ __attribute__((format(printf, 2, 3))) void backup__warn(struct backup_job *job, 
 /* Names and counts a volume that a backup lacks because of the schedule. */
 void backup__warn_of_omitted(struct backup_job *job, struct buf *path);
 
+/* The same for a volume that was unfinished. */
+void backup__warn_of_unfinished(struct backup_job *job, struct buf *path);
+
 /* Returns whether the job reads the directories of stopped nodes whose state is below this level. */
 bool backup__predates(const struct backup_job *job, enum format_level level);
 /* Adds a file of the snapshot to job->copy.copied, which maps its u64 number to `within`. That is its path, or the path

@@ -9,7 +9,7 @@
 
 #include "admin/backup/coding.h"
 #include "admin/backup/compression.h"
-#include "admin/backup/demand.h"
+#include "admin/backup/replacing.h"
 #include "base/format.h"
 #include "kv/proto/compression.h"
 #include "kv/proto/scan.h"
@@ -74,10 +74,14 @@ static int read_input(const struct preflight *p, size_t at, struct backup__deman
     return lseek(fd, start, SEEK_SET) < 0 ? backup_fail(job, -EIO, "cannot rewind the archive: %m") : 0;
 }
 
-static struct backup__demand read_inputs(const struct preflight *p, bool compresses, struct backup__carried *carried)
+static struct backup__demand read_inputs(const struct preflight *p, bool compresses, struct backup__observer *observer)
 {
-    struct backup__demand demand = {.compresses = compresses, .carried = carried, .has_increments = p->count > 1};
-    for (size_t at = 0; at < p->count && !p->job->err; at++) read_input(p, at, &demand);
+    struct backup__demand demand = {.compresses = compresses, .observer = observer, .has_increments = p->count > 1};
+    for (size_t at = 0; at < p->count && !p->job->err; at++) {
+        p->job->damaged = 0;
+        read_input(p, at, &demand);
+    }
+    backup__replacing_check_damage(p->job);
     backup__demand_free(&demand);
     p->job->progress = (struct backup_progress){.total_bytes = p->job->progress.bytes};
     p->job->damaged = 0;
@@ -237,11 +241,11 @@ static void check_disks(const struct preflight *p, bool compresses)
 }
 
 bool backup__preflight(struct backup_job *job, const struct backup_input *inputs, size_t count, uint64_t dir,
-                       bool is_cluster_empty, struct backup__carried *carried)
+                       bool is_cluster_empty, struct backup__observer *observer)
 {
     struct preflight p = {.job = job, .inputs = inputs, .count = count};
     if (count == 1 && position_of(inputs[0].fd) < 0) return false;
-    const struct backup__demand demand = read_inputs(&p, false, carried);
+    const struct backup__demand demand = read_inputs(&p, false, observer);
     p.plain = p.packed = demand.peak;
     if (job->err || ask_free_space(&p, dir) || check_volume(&p) || check_files(&p, demand.peak_files)) return true;
     if (p.plain > p.df.avail) {

@@ -23,6 +23,7 @@ struct pass {
     enum backup__purpose purpose;
     const char *path;
     const uint32_t *owner; /* of the only directories to enter, or NULL */
+    bool is_in_volume;     /* Volumes do not nest. */
     struct buf found;      /* struct subdirectory; each precedes those below it */
 };
 
@@ -51,7 +52,7 @@ static void remove_entry(struct pass *p, uint64_t dir, struct slice name, const 
 {
     struct backup_job *job = p->pipeline.job;
     const bool examines = p->purpose == PIPELINE_DELETES;
-    if (examines && S_ISDIR(attr->mode) && is_volume(job, attr->ino))
+    if (examines && S_ISDIR(attr->mode) && !p->is_in_volume && is_volume(job, attr->ino))
         return (void)backup__remove(job, dir, name, attr->ino, p->path);
     if (examines && (S_ISREG(attr->mode) || S_ISDIR(attr->mode)))
         submit(p, attr->ino, (struct kv_op){.code = KV_SETFLAGS, .mode = FS_FLAGS_ALL});
@@ -109,6 +110,40 @@ int backup__empty(struct backup_job *job, uint64_t dir, const char *path)
     run_pass(job, dir, path, PIPELINE_TRIES_DELETING, NULL);
     const int err = backup__call(job, &(struct kv_op){.code = KV_GETATTR, .ino = dir}, &left);
     if (!judge(job, unless_gone(err), path) && !err && left.attr.size) run_pass(job, dir, path, PIPELINE_DELETES, NULL);
+    return job->err;
+}
+
+/* `found` gets the subdirectories, and their names become paths. */
+static void run_keeping_pass(struct pass *p, struct backup_job *job, uint64_t top)
+{
+    backup__pipeline_init(&p->pipeline, job, false);
+    submit(p, top, (struct kv_op){.code = KV_SETFLAGS, .mode = FS_FLAGS_PROTECTING});
+    backup__pipeline_drain(&p->pipeline);
+    remove_leaves(p, top);
+    for (size_t at = 0; at < p->found.n / sizeof(struct subdirectory); at++) {
+        size_t below = p->found.n / sizeof(struct subdirectory);
+        remove_leaves(p, ((struct subdirectory *)p->found.p)[at].ino);
+        for (struct subdirectory *all = (void *)p->found.p; below < p->found.n / sizeof *all; below++) {
+            SCOPED_TEXT name = all[below].name;
+            all[below].name = str_printf("%s/%s", all[at].name, name);
+        }
+    }
+    backup__pipeline_finish(&p->pipeline);
+}
+
+int backup__remove_files(struct backup_job *job, uint64_t volume, const char *path, struct buf *paths)
+{
+    static const enum backup__purpose purposes[] = {PIPELINE_TRIES_DELETING, PIPELINE_DELETES};
+    for (size_t i = 0; i < sizeof purposes / sizeof *purposes; i++) {
+        struct pass p = {.purpose = purposes[i], .path = path, .is_in_volume = true};
+        run_keeping_pass(&p, job, volume);
+        const struct subdirectory *all = (void *)p.found.p;
+        for (size_t at = 0; at < p.found.n / sizeof *all; at++) {
+            if (p.purpose == PIPELINE_DELETES) put_slice32(paths, slice_str(all[at].name));
+            free(all[at].name);
+        }
+        buf_free(&p.found);
+    }
     return job->err;
 }
 

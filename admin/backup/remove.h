@@ -7,6 +7,9 @@
 
 /* Deletes the entries of a directory, and the volumes among them with their snapshots. `path` is for messages. */
 int backup__empty(struct backup_job *job, uint64_t dir, const char *path);
+/* Deletes everything in a volume but its directories, which lose their flags. Appends each of those to `paths` as a
+ * slice32, relative to the volume. */
+int backup__remove_files(struct backup_job *job, uint64_t volume, const char *path, struct buf *paths);
 /* Also deletes the directory itself, which is `name` in `parent`, and may be a volume. */
 int backup__remove(struct backup_job *job, uint64_t parent, struct slice name, uint64_t dir, const char *path);
 /* Deletes no more of that directory than its owner could. It enters no directory of another user, and respects flags.

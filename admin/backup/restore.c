@@ -7,12 +7,16 @@
 
 #include "admin/backup/compression.h"
 #include "admin/backup/demand.h"
+#include "admin/backup/carried.h"
+#include "admin/backup/drafts.h"
 #include "admin/backup/increment.h"
+#include "admin/backup/old_directories.h"
 #include "admin/backup/pipeline.h"
 #include "admin/backup/preflight.h"
 #include "admin/backup/quotas.h"
 #include "admin/backup/archive/reader.h"
 #include "admin/backup/remove.h"
+#include "admin/backup/replacing.h"
 #include "admin/backup/volumes.h"
 #include "base/format.h"
 
@@ -30,6 +34,10 @@ struct restore {
     struct backup__pipeline pipeline;
     struct backup__volumes volumes;
     struct backup__carried carried;
+    struct backup__observer observer;
+    struct backup__replacing replacing;
+    struct backup__old_directories old;
+    struct omap *drafts; /* the directories with the name of a draft that the archives have had */
     struct fs_attr target;
     bool hides_snapshots;
     bool must_empty;                /* The target still has the files that the archive replaces. */
@@ -138,6 +146,8 @@ static void remove_path(struct restore *r, enum kv_code code, struct slice path)
     if (enter(r, parent) == 0) backup__inode_remove(current(r)->inode, code, path);
 }
 
+static void remove_old_directory(void *restore, struct slice path) { remove_path(restore, KV_RMDIR, path); }
+
 /* ---- members ---- */
 
 /* Returns the offset after the last byte of data. */
@@ -210,6 +220,9 @@ static void remove_listed(struct restore *r, const char *entry, struct buf *path
     if (!known || !kv_path_normalize(entry + 1, path) || path->n == 0)
         return backup__source_damaged(r->reader->source, "its list of removed files is invalid");
     enum kv_code code = entry[0] == REMOVED_FILE ? KV_UNLINK : KV_RMDIR;
+    const struct slice draft = backup__drafts_around(buf_slice(path), code == KV_RMDIR);
+    if (draft.n && !backup__paths_have(r->drafts, draft)) return;
+    if (code == KV_RMDIR && backup__old_release(&r->old, buf_slice(path))) return;
     if (code == KV_RMDIR && backup__volumes_forget(&r->volumes, buf_slice(path))) code = KV_VOLUME_DELETE;
     remove_path(r, code, buf_slice(path));
 }
@@ -369,6 +382,10 @@ static void restore_member(struct restore *r, struct backup__member *member)
                      KV_SNAPSHOTS_NAME);
     }
     if (path.n == 0 && r->job->archive.index) backup__quotas_collect(member, &r->quotas);
+    if (!is_directory) backup__old_remove(&r->old, path, remove_old_directory, r);
+    backup__old_claim(&r->old, path);
+    if (is_directory && backup__drafts_around(path, true).n)
+        backup__paths_add(r->drafts, backup__drafts_around(path, true));
     if (!r->reader->repeated && !r->job->archive.index && path.n) remove_earlier(r, member, is_directory);
     if (!r->reader->repeated && backup__volumes_outdated(&r->volumes, member)) delete_volume(r, path);
     if (r->reader->repeated) {
@@ -380,27 +397,50 @@ static void restore_member(struct restore *r, struct backup__member *member)
     } else if (enter(r, path) == 0) {
         const bool implicit = path.n && r->job->archive.index && backup__member_has_xattr(member, KV_SNAPSHOT_IMPLICIT);
         backup__inode_keep_time(current(r)->inode, &member->attr, implicit);
-        if (r->job->archive.base_id || (!path.n && r->job->restore.before_replacing))
+        if (r->job->archive.base_id || r->job->restore.before_replacing)
             backup__inode_strip(current(r)->inode, !path.n && r->target.ino == r->volumes.around);
+        if (path.n && r->job->restore.before_replacing) /* That of an interrupted undelete outlasts the stripping. */
+            backup__inode_change(current(r)->inode,
+                                 &(struct kv_op){.code = KV_REMOVEXATTR, .name = slice_str(UNFINISHED_XATTR)});
         backup__inode_reset(current(r)->inode, S_IFDIR);
         restore_inode(r, current(r)->inode);
     }
 }
 
 /* This waits for the first member, so that a pipe which delivers no archive changes nothing. */
-static void empty_target(struct restore *r)
+static void empty_target(struct restore *r, bool is_stream)
 {
-    SCOPED_BUF path = backup__volumes_path(&r->volumes, slice_str(""));
+    SCOPED_BUF path = backup__volumes_path(&r->volumes, slice_str("")), kept = {0};
     r->must_empty = false;
+    backup__replacing_check_whole(&r->replacing);
     backup__volumes_begin(&r->volumes);
     check(r->job->err || r->volumes.around);
     if (r->volumes.around != r->target.ino) backup_fail(r->job, -ESTALE, "the volume has just been replaced");
-    if (!r->job->err) backup__empty(r->job, r->target.ino, backup__text(&path));
+    if (!r->job->err) backup__remove_files(r->job, r->target.ino, backup__text(&path), &kept);
+    for (struct reader in = reader_of(buf_slice(&kept)); reader_left(&in);)
+        probe(r->directories, get_slice32(&in), true);
+    backup__old_load(&r->old, buf_slice(&kept));
+    if (!is_stream) backup__old_remove_unwanted(&r->old, remove_old_directory, r);
+    if (!enter(r, slice_str(""))) backup__pipeline_drain(&r->pipeline);
     if (r->job->restore.frees_space) backup__await_freed(r->job, r->target.ino);
 }
 
+/* Files show all their members here before the first change, and a stream shows each one before it is restored. */
+static void admit(struct backup__observer *observer, const struct backup__reader *reader)
+{
+    struct restore *r = container_of(observer, struct restore, observer);
+    const struct backup__member *member = &reader->member;
+    if (reader->is_later_part)
+        backup_fail(r->job, -EINVAL, "the archive is a later part of `tar --multi-volume`; extract all parts with tar");
+    backup__carried_note(&r->carried, reader);
+    if (!reader->repeated) backup__volumes_admit(&r->volumes, member);
+    if (!r->job->restore.before_replacing) return;
+    backup__replacing_admit(&r->replacing, reader);
+    if (r->must_empty) backup__old_want(&r->old, buf_slice(&member->path), S_ISDIR(member->attr.mode));
+}
+
 /* A stream has had no preflight, so its setting for compression is restored here. */
-static void extract(struct restore *r, bool is_stream, bool was_empty)
+static void extract(struct restore *r, bool is_stream, bool was_empty, bool is_last)
 {
     buf_clear(&r->quotas);
     open_target(r);
@@ -410,13 +450,15 @@ static void extract(struct restore *r, bool is_stream, bool was_empty)
         if (is_stream && r->job->archive.index && member->path.n == 0 &&
             backup__member_has_xattr(member, COMPRESSION_XATTR))
             backup__compression_restore(r->job, was_empty);
-        if (is_stream) backup__carried_note(&r->carried, r->reader);
-        if (is_stream && !r->reader->repeated) backup__volumes_admit(&r->volumes, member);
-        if (!r->job->err && r->must_empty) empty_target(r);
+        if (is_stream) admit(&r->observer, r->reader);
+        if (!r->job->err && r->must_empty) empty_target(r, is_stream);
+        if (is_last && r->reader->unfinished)
+            backup__warn_of_unfinished(r->job, member->path.n ? &member->path : r->volumes.target);
         if (!r->job->err) restore_member(r, member);
     }
     if (r->must_empty) backup_fail(r->job, -ENODATA, "nothing was restored, because the archive is empty");
     place_kept(r);
+    if (is_last) backup__old_remove(&r->old, slice_str(""), remove_old_directory, r);
     while (r->stack.n) close_directory(r);
     backup__pipeline_drain(&r->pipeline);
 }
@@ -429,13 +471,16 @@ int backup_restore(struct backup_job *job, const struct backup_input *inputs, si
     r.directories = xcalloc(FILTER_WORDS, sizeof(uint64_t));
     r.leaves = xcalloc(FILTER_WORDS, sizeof(uint64_t));
     r.carried.volumes = &r.volumes;
+    r.observer.see = admit;
+    r.drafts = omap_new();
     r.must_empty = job->restore.before_replacing;
     check(!r.must_empty || !job->files_only);
     if (!backup__libarchive_load(job) && !backup__path_argument(job, dir, &target))
         find_target(&r, &target, KV_PATH_FIND);
     backup__volumes_open(&r.volumes);
+    r.replacing = (struct backup__replacing){.job = job, .key = &target, .root = r.target};
     bool was_empty = is_cluster_empty(job);
-    bool is_stream = !job->err && !backup__preflight(job, inputs, count, r.target.ino, was_empty, &r.carried);
+    bool is_stream = !job->err && !backup__preflight(job, inputs, count, r.target.ino, was_empty, &r.observer);
     if (!r.must_empty) backup__volumes_begin(&r.volumes);
     backup__pipeline_init(&r.pipeline, job, true);
     for (size_t at = 0; at < count && !job->err; at++) {
@@ -443,7 +488,7 @@ int backup_restore(struct backup_job *job, const struct backup_input *inputs, si
         backup__reader_open(r.reader, job, inputs[at].fd);
         if (backup__check_order(job, inputs, at, previous_id) == 0 &&
             (at > 0 || r.must_empty || find_target(&r, &target, KV_PATH_CREATE) == 0))
-            extract(&r, is_stream, was_empty);
+            extract(&r, is_stream, was_empty, at + 1 == count);
         backup__reader_close(r.reader);
     }
     backup__volumes_finish(&r.volumes);
@@ -453,6 +498,8 @@ int backup_restore(struct backup_job *job, const struct backup_input *inputs, si
     buf_free(&r.carried.omissions);
     buf_free(&r.quotas);
     omap_free(r.volumes.found);
+    omap_free(r.drafts);
+    backup__old_free(&r.old);
     free(r.directories);
     free(r.leaves);
     buf_free(&r.stack);

@@ -256,7 +256,7 @@ static bool omits(const struct backup__scan *s, const struct backup__member *mem
     return member && backup__tree_omits(s->job, s->tree, member);
 }
 
-static bool next_beyond(struct backup__scan *s, bool skips_entries)
+bool backup__scan_beyond(struct backup__scan *s, bool skips_entries)
 {
     SCOPED_BUF dir = skips_entries ? backup__joined(buf_slice(&s->member.path), slice_str("")) : (struct buf){0};
     bool found = backup__scan_next(s);
@@ -283,8 +283,8 @@ int backup__scan_both(struct backup_job *job, const struct backup__tree trees[2]
         pair.skips_newer = spared == SPARES_NEWER && omits(&older, pair.newer, pair.older);
         visit(ctx, &pair);
         check((pair.older || !pair.skips_older) && (pair.newer || !pair.skips_newer));
-        if (order <= 0) has_older = next_beyond(&older, pair.skips_older);
-        if (order >= 0) has_newer = next_beyond(&newer, pair.skips_newer);
+        if (order <= 0) has_older = backup__scan_beyond(&older, pair.skips_older);
+        if (order >= 0) has_newer = backup__scan_beyond(&newer, pair.skips_newer);
     }
     backup__scan_close(&older);
     backup__scan_close(&newer);

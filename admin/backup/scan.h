@@ -61,6 +61,8 @@ int backup__read_failed(struct backup_job *job, int err, struct buf *path);
 void backup__scan_open(struct backup__scan *scan, struct backup_job *job, struct backup__tree tree, struct buf *path);
 /* Returns false at the end and after a failure of the job. */
 bool backup__scan_next(struct backup__scan *scan);
+/* The same, but with `skips_entries` it passes over everything below the current object. */
+bool backup__scan_beyond(struct backup__scan *scan, bool skips_entries);
 void backup__scan_close(struct backup__scan *scan);
 
 /* Reads only the object at a path, and of its attributes at least those of a volume. Returns 0 or an error, which does

@@ -18,10 +18,8 @@ struct backup__volumes {
     struct omap *found; /* the hash of a member's path to what is known about its volume */
     struct holds *holds;
     struct backup__destination *destination;
-    uint64_t around;       /* the volume that existed before, if the restore has marked it */
-    bool was_finished;     /* before the restore */
-    bool lacks_files;      /* The last archive that has been admitted omits the files of its top directory. */
-    bool stays_unfinished; /* That volume is the target, and the archive has it as unfinished. */
+    uint64_t around;   /* the volume that existed before, if the restore has marked it */
+    bool was_finished; /* before the restore */
 };
 
 bool backup__member_has_parity(const struct backup__member *member); /* It is the root of a parity volume. */

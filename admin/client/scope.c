@@ -17,8 +17,11 @@
 #include "admin/client/identities/identity.h"
 #include "admin/client/volume_snapshots.h"
 #include "admin/client/volumes.h"
+#include "base/format.h"
+#include "base/scoped.h"
 #include "kv/proto/standby.h"
 #include "mount/mount.h"
+#include "util/text.h"
 
 #define PAGE_BYTES (256 * 1024)
 #define STATUS_MS  3000
@@ -231,13 +234,18 @@ static int locate_point(struct scope *s, const struct mount_entry *mount, bool e
 
 /* ---- the interface ---- */
 
+static bool starts_with_dots(const char *given)
+{
+    const size_t first = strcspn(given, "/");
+    return first && first <= 2 && memcmp(given, "..", first) == 0;
+}
+
 /* Inside a mount, a plain relative name starts at the scope's root, like a key. */
 static bool is_plain_name(const char *given)
 {
     char cwd[PATH_MAX];
     struct mount_entry mount;
-    size_t first = strcspn(given, "/");
-    if (first <= 2 && memcmp(given, "..", first) == 0) return false;
+    if (!given[0] || given[0] == '/' || starts_with_dots(given)) return false;
     return getcwd(cwd, sizeof cwd) && mount_table_find(cwd, &mount);
 }
 
@@ -314,21 +322,65 @@ int scope_locate(struct scope *s, const char *local, char out[PATH_MAX])
     return code ? code : scope_follow_standby(s, out);
 }
 
-int scope_directory(struct scope *s, const char *given, bool exists, char out[PATH_MAX])
+static bool may_exist(struct scope *s, const char *path)
 {
-    char local[PATH_MAX], normal[PATH_MAX];
     uint64_t ino;
+    const int err = scope_look_up(s, path, &ino);
+    return err != -ENOENT && err != -ENOTDIR && err != -EACCES;
+}
+
+static int refuse_two_meanings(const char *given, const char *in_cluster, const char *local)
+{
+    SCOPED_TEXT rooted = str_printf("/%s", given), dotted = str_printf("./%s", given);
+    SCOPED_TEXT advice = is_plain_name(given)
+                             ? str_printf("write %s or %s", text_word(rooted).text, text_word(dotted).text)
+                             : str_printf("go to the one that you mean in a mount, and write a dot");
+    return fail(EXIT_USAGE, "'%s' could mean %s or %s in the cluster; %s", given, in_cluster, local[0] ? local : "/",
+                advice);
+}
+
+enum use { MAY_BE_ABSENT, EXISTS, IS_DESTROYED };
+
+/* The name leads into a mount, at `local`. `out` has what it means if it starts at the scope's root instead. */
+static int choose_meaning(struct scope *s, const char *given, enum use use, const char *local, char out[PATH_MAX])
+{
+    char rooted[PATH_MAX];
+    const bool is_plain = is_plain_name(given);
+    /* A root that is only the mount of this very name is no other place to start. */
+    const bool differs = !starts_with_dots(given) && (is_plain || use == IS_DESTROYED) &&
+                         cluster_path_normalize(!is_plain && s->home_named ? given : out, rooted) &&
+                         strcmp(rooted, local) != 0;
+    if (!differs || (use != MAY_BE_ABSENT && !may_exist(s, rooted))) return join(out, local, local[0] ? "" : "/");
+    if (use == IS_DESTROYED || may_exist(s, local)) return refuse_two_meanings(given, rooted, local);
+    if (use == MAY_BE_ABSENT)
+        notice("note: '%s' means %s in the cluster; write ./%s for %s", given, rooted, given, local);
+    return 0;
+}
+
+static int translate(struct scope *s, const char *given, enum use use, char out[PATH_MAX])
+{
+    char local[PATH_MAX];
     int code = join(out, s->root, given ? given : s->root[0] ? "" : "/");
     if (code || !given || strcmp(given, "/") == 0) return code;
     code = scope_locate(s, given, local);
-    int followed =
-        exists && (code == SCOPE_ELSEWHERE || (!code && is_plain_name(given))) ? scope_follow_standby(s, out) : 0;
+    if (code == SCOPE_ELSEWHERE && starts_with_dots(given))
+        return fail(EXIT_USAGE,
+                    "'%s' is in no mount of the cluster; give the path from the cluster's root, such as /db", given);
+    const bool may_be_rooted = code == SCOPE_ELSEWHERE || (!code && is_plain_name(given));
+    const int followed = use != MAY_BE_ABSENT && may_be_rooted ? scope_follow_standby(s, out) : 0;
     if (followed) return followed;
     if (code) return code == SCOPE_ELSEWHERE ? 0 : code;
-    if (is_plain_name(given) && cluster_path_normalize(out, normal) && strcmp(normal, local) != 0 &&
-        (!exists || scope_look_up(s, normal, &ino) != -ENOENT))
-        return fail(0, "note: '%s' means %s in the cluster; write ./%s for %s", given, normal, given, local);
-    return join(out, local, local[0] ? "" : "/");
+    return choose_meaning(s, given, use, local, out);
+}
+
+int scope_directory(struct scope *s, const char *given, bool exists, char out[PATH_MAX])
+{
+    return translate(s, given, exists ? EXISTS : MAY_BE_ABSENT, out);
+}
+
+int scope_target(struct scope *s, const char *given, char out[PATH_MAX])
+{
+    return translate(s, given, IS_DESTROYED, out);
 }
 
 /* ---- snapshots ---- */

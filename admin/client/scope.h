@@ -39,6 +39,9 @@ int scope_locate(struct scope *s, const char *local, char out[PATH_MAX]);
 /* Translates an argument that names a directory of the cluster; NULL means the scope's root. `exists` says whether the
  * command expects to find the directory. */
 int scope_directory(struct scope *s, const char *given, bool exists, char out[PATH_MAX]);
+/* The same for a command that deletes or replaces something there. It refuses every name that leads into a mount, and
+ * also names something else in the cluster. */
+int scope_target(struct scope *s, const char *given, char out[PATH_MAX]);
 
 /* The remaining functions take paths in the cluster. The root of the cluster, of the scope and of the mount that was
  * located last has a directory .snapshots, and so has a volume with snapshots, unless a real entry has that name. */

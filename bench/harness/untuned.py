@@ -141,7 +141,7 @@ def deletion(system: TcpQuorumfs, files: int) -> str:
     shell(system, "for name in one two; do $Q volume create /$name; $Q restore --to /$name volume.tar; done", FOLLOWER)
     system.mount(system.point, FOLLOWER)
     remove = count(system, "rm -rf mnt/two/*", FOLLOWER)
-    delete = count(system, "$Q volume delete --recursive --yes /one", FOLLOWER)
+    delete = count(system, "$Q volume delete --recursive --yes --no-undo /one", FOLLOWER)
     system.unmount(system.point)
     return against_target(f"{files:,} files", {"`rm -rf`": remove, "`volume delete --recursive`": delete},
                           f"{delete.ms / remove.ms:.3f} of that time", DELETE_SHARE_MAX)

@@ -12,6 +12,7 @@
 #include "cli/backup/backup_file.h"
 #include "cli/backup/backup_meter.h"
 #include "cli/backup/catalog.h"
+#include "cli/backup/safeguard.h"
 #include "admin/client/scope.h"
 #include "admin/client/words.h"
 #include "admin/recover/export.h"
@@ -100,7 +101,7 @@ static const struct option_row restore_options[] = {
      .once = true},
     {"--replace", OPTION_ON, FIELD(replaces), "replace all files of the volume DIR, after taking a snapshot of it"},
     {"--force", OPTION_ON, FIELD(job.copy.despite_locks),
-     "with --replace: continue although programs hold locks there"},
+     "with --replace: continue despite locks, and accept an archive of another path or with damaged files"},
     {"--no-undo", OPTION_ON, FIELD(no_undo),
      "with --replace: take no snapshot, so that a full cluster gets its space back"},
     {"--files-only", OPTION_ON, FIELD(job.files_only), "restore volumes as plain directories, and set no quotas"},
@@ -190,7 +191,9 @@ static int connect_and_locate(struct command *c, bool restores)
     c->job.loop = c->client.loop;
     c->job.kv = c->client.kv;
     int code = scope_open(&c->scope, &c->client, c->job.timeout_ms);
-    if (!code) code = scope_directory(&c->scope, c->dir, exists, restores ? c->path : path);
+    if (!code)
+        code = c->replaces ? scope_target(&c->scope, c->dir, c->path)
+                           : scope_directory(&c->scope, c->dir, exists, restores ? c->path : path);
     if (!code) code = restores ? scope_refuse_snapshots(&c->scope, c->path) : locate_source(c, path);
     if (code) cli_client_close(&c->client);
     c->dir = c->path;
@@ -250,6 +253,14 @@ static int report_omitted_volumes(const struct backup_job *job)
                 counted(job->omitted, "volume", "volumes").text);
 }
 
+static int report_unfinished(const struct backup_job *job)
+{
+    return fail(EXIT_PARTIAL,
+                "the backup may lack files of %s, and is otherwise intact; keep your older backups, and make a new one "
+                "when `quorumfs volume list` shows no volume as unfinished",
+                counted(job->unfinished, "unfinished volume", "unfinished volumes").text);
+}
+
 static void exit_now(void *code) { _exit(*(int *)code); }
 
 static int open_survivors(struct command *c, struct exporter **exporter)
@@ -268,6 +279,7 @@ static int finish_export(struct command *c, struct exporter *exporter)
     signal(SIGTERM, SIG_DFL);
     int code = export_conclude(exporter);
     if (!code && c->job.omitted) code = report_omitted_volumes(&c->job);
+    if (!code && c->job.unfinished) code = report_unfinished(&c->job);
     if (c->job.archive.stuck) _exit(code);
     export_close(exporter);
     return code;
@@ -279,6 +291,7 @@ static int finish_job(struct command *c)
     int code = c->job.err ? report_failure(c) : EXIT_OK;
     if (!code && c->job.damaged) code = report_omitted(&c->job);
     if (!c->job.err && c->job.omitted) code = report_omitted_volumes(&c->job);
+    if (!c->job.err && c->job.unfinished) code = report_unfinished(&c->job);
     if (c->replacing) rollback_restore_end(c->replacing->rollback, &c->replacing->undo);
     if (c->job.archive.stuck) {
         kv_client_close(c->job.kv, clock_now(io_clock(c->job.loop)) + NS_PER_S, exit_now, &code);
@@ -427,13 +440,13 @@ static int run_replacing(struct command *c, const struct backup_input *inputs)
                                       .count = 1,
                                       .resolver = &resolver};
     struct replacing replacing = {.rollback = &rollback};
-    for (int i = 0; c->no_undo && i < c->parsed.count; i++) {
-        const int refusal = refuse_archive_inside(c, &inputs[i]);
-        if (!refusal) continue;
+    cluster_path_normalize(c->path, volume.target); /* The restore refuses an invalid path. */
+    int refusal = safeguard_path(&c->client, c->job.timeout_ms, volume.target);
+    for (int i = 0; c->no_undo && i < c->parsed.count && !refusal; i++) refusal = refuse_archive_inside(c, &inputs[i]);
+    if (refusal) {
         cli_client_close(&c->client);
         return refusal;
     }
-    cluster_path_normalize(c->path, volume.target); /* The restore refuses an invalid path. */
     memcpy(volume.path, volume.target, sizeof volume.path);
     c->job.restore.before_replacing = save_volume;
     c->job.restore.frees_space = c->no_undo;

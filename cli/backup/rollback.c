@@ -12,6 +12,7 @@
 #include "cli/backup/advice.h"
 #include "cli/backup/in_use.h"
 #include "cli/backup/rollback_holds.h"
+#include "cli/backup/safeguard.h"
 #include "cli/backup/undelete_text.h"
 #include "cli/kv.h"
 #include "util/text.h"
@@ -178,6 +179,18 @@ static int save_present(struct run *c)
     return code || c->job->since ? code : fail(EXIT_FAILED, "that snapshot has just been deleted; repeat the command");
 }
 
+/* A snapshot of what a failed restore has written would only keep the disks full. The catalog has that of the first
+ * attempt, unless it has been deleted. */
+static bool needs_saving(struct run *c, const struct catalog *catalog, uint32_t earlier)
+{
+    if (c->r->no_undo) return false;
+    if (!earlier || !c->holds.only || !catalog_by_id(catalog, earlier) ||
+        !backup_has_only_leftovers(c->job, c->holds.only, c->holds.only_path))
+        return true;
+    notice("note: no snapshot is taken, because nobody has written to the volume since its restore failed");
+    return false;
+}
+
 /* Returns the state before the first attempt, or NULL if no snapshot has it. */
 static const struct fs_snapshot *find_first_state(struct run *c, uint32_t earlier)
 {
@@ -288,7 +301,7 @@ static int roll_back(struct run *c)
     if (code) return code;
     const uint32_t earlier = earlier_attempt(c);
     if (c->job->err) return catalog_job_failed(c->job, c->client);
-    if (!c->r->no_undo) code = save_present(c);
+    if (needs_saving(c, c->choices[0].catalog, earlier)) code = save_present(c);
     if (!code) code = replace_and_advise(c, earlier);
     if (!code) code = check_no_successor(c);
     for (size_t i = 0; i < c->count && !code; i++)
@@ -332,13 +345,18 @@ int rollback_restore_begin(const struct rollback *rollback, uint64_t volume, boo
                       .holds.only = volume};
     check(rollback->count == 1 && !choice->snapshot);
     snprintf(run.holds.only_path, sizeof run.holds.only_path, "%s", choice->target);
-    int code = suspend_key_locking(&run);
+    int code = safeguard_volume(run.client, job->timeout_ms, volume);
+    if (!code) code = suspend_key_locking(&run);
     if (!code) code = check_locks(&run);
     if (!code) code = stop_key_holders(&run);
     const uint32_t earlier = !code && is_unfinished ? backup_undo_point(job, choice->target) : 0;
-    if (!code)
-        code = rollback->no_undo ? catalog_load_for(&run.saved, run.client, job->timeout_ms, choice->target)
-                                 : save_present(&run);
+    if (!code && (earlier || rollback->no_undo))
+        code = catalog_load_for(&run.saved, run.client, job->timeout_ms, choice->target);
+    if (!code && needs_saving(&run, &run.saved, earlier)) {
+        catalog_free(&run.saved);
+        run.saved = (struct catalog){0};
+        code = save_present(&run);
+    }
     out->catalog = run.saved;
     choice->catalog = &out->catalog;
     if (code) return code;

@@ -7,6 +7,7 @@
 #include "base/affix.h"
 #include "base/format.h"
 #include "base/scoped.h"
+#include "cli/backup/safeguard.h"
 #include "kv/proto/unscheduled.h"
 #include "util/text.h"
 
@@ -151,9 +152,19 @@ static int take_volume(const struct rollback_holds *h, struct rollback_volume *v
                  : 0;
 }
 
+static int check_volume(const struct rollback_holds *h, const struct rollback_volume *v)
+{
+    const struct rollback *r = h->rollback;
+    if (v->stays_unfinished && r->of_volume && !job_of(h)->copy.despite_locks)
+        return fail(EXIT_FAILED, "nothing has been changed, because the volume was unfinished in that snapshot, which "
+                                 "may lack files; name another one, or add --force");
+    return v->is_whole || v->is_exclusive ? safeguard_volume(&r->volumes->client, job_of(h)->timeout_ms, v->id) : 0;
+}
+
 int rollback_holds_take(struct rollback_holds *holds)
 {
     int code = find_volumes(holds);
+    for (size_t i = 0; i < holds->count && !code; i++) code = check_volume(holds, &holds->all[i]);
     for (size_t i = 0; i < holds->count && !code; i++) code = take_volume(holds, &holds->all[i]);
     return code;
 }

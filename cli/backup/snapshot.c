@@ -610,7 +610,9 @@ static int find_volume(struct command *c)
     c->volume = c->parsed.verb == DIFF ? 0 : volumes_alias_id(slice_str(c->volume_given));
     if (c->volume) return 0;
     int code = scope_open(&c->scope, &c->client, c->timeout_ms);
-    if (!code) code = scope_directory(&c->scope, c->volume_given, true, located);
+    if (!code)
+        code = c->parsed.verb == DELETE ? scope_target(&c->scope, c->volume_given, located)
+                                        : scope_directory(&c->scope, c->volume_given, true, located);
     if (code) return code;
     if (!cluster_path_normalize(located, path)) return fail(EXIT_FAILED, "the path %s is invalid", c->volume_given);
     int err = volume_snapshots_fetch(&c->client, c->timeout_ms, 0, path, &own);

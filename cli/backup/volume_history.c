@@ -11,6 +11,7 @@
 #include "base/scoped.h"
 #include "cli/backup/in_use.h"
 #include "cli/backup/rollback.h"
+#include "cli/backup/safeguard.h"
 #include "cli/backup/undelete_text.h"
 #include "cli/kv.h"
 #include "cli/names.h"
@@ -179,13 +180,24 @@ int volume_clone_discard(const struct history_request *request)
 static int confirm_deletion(const struct history_request *q, const struct fs_volume *volume, uint32_t snapshots)
 {
     char reply[sizeof "yes\n"] = "";
+    SCOPED_BUF copy = {0};
+    const int code = safeguard_find_copy(&q->volumes->client, q->volumes->timeout_ms, volume, &copy);
+    if (code) return code;
+    const bool is_final = !copy.n && (volume->used.files || snapshots);
+    const bool lacks_option = is_final && !q->no_undo && !volume->no_snapshots;
+    const bool is_confirmed = q->yes && !lacks_option;
     const bool can_ask = isatty(STDIN_FILENO) && isatty(STDERR_FILENO);
-    printf("%s the volume %s with %s (%s) and %s\n", q->yes ? "deleting" : "this would delete",
+    printf("%s the volume %s with %s (%s) and %s\n", is_confirmed ? "deleting" : "this would delete",
            text_show(slice_str(q->path)).text,
            counted(volume->used.files, "file or directory", "files and directories").text,
            sized(volume->used.bytes).text, counted(snapshots, "snapshot", "snapshots").text);
+    if (copy.n) printf("its files stay in the snapshot %s, as they were then\n", (const char *)copy.p);
+    if (is_final) puts("no snapshot of the cluster has its files, so this cannot be undone");
     fflush(stdout);
-    if (q->yes) return 0;
+    if (is_confirmed) return 0;
+    if (q->yes || (lacks_option && !can_ask))
+        return fail(EXIT_FAILED, "nothing was deleted; first run `quorumfs snapshot create`, or add --no-undo%s",
+                    q->yes ? "" : ". Also add --yes, because there is no terminal to ask");
     if (can_ask) fputs("Delete it? [y/N] ", stderr);
     if (can_ask && fgets(reply, sizeof reply, stdin) && rpmatch(reply) == 1) return 0;
     return fail(EXIT_FAILED, "nothing was deleted%s",
@@ -242,7 +254,9 @@ int volume_delete_recursively(const struct history_request *q)
     struct fs_volume volume;
     uint32_t snapshots;
     int code = examine_volume(q, &volume, &snapshots);
+    if (!code) code = safeguard_volume(client, q->volumes->timeout_ms, volume.id);
     if (!code) code = confirm_deletion(q, &volume, snapshots);
+    if (!code && !q->yes) code = safeguard_volume(client, q->volumes->timeout_ms, volume.id); /* Time has passed. */
     if (code) return code;
     SCOPED_TEXT advice = deletion_advice(q->path);
     struct backup_job job = {

@@ -114,7 +114,7 @@ SUBFOLDERS = {
     "cli/mount": ".",
     "cli/mr": ".",
     "cli/setup": ".",
-    "cli/volume": ". backup/volume_history.h",
+    "cli/volume": ". backup/safeguard.h backup/volume_history.h",
     "daemon/csi": "volume",
     "daemon/pod": "csi volume",
     "daemon/service": ".",

@@ -1,9 +1,11 @@
 /* member.c - see member.h. */
 #include "admin/backup/archive/member.h"
 
+#include <inttypes.h>
 #include <linux/fs.h>
 #include <sys/sysmacros.h>
 
+#include "base/format.h"
 #include "kv/exclusive.h"
 #include "kv/proto/unscheduled.h"
 
@@ -90,6 +92,23 @@ bool backup__member_is_unscheduled(const struct backup__member *member)
     struct slice reason;
     return backup__member_is_volume(member) && backup__member_get_xattr(member, KV_SNAPSHOT_EXCLUDED_XATTR, &reason) &&
            slice_eq(reason, slice_str(KV_EXCLUDED_BY_SCHEDULE));
+}
+
+bool backup__member_is_unfinished(const struct backup__member *member)
+{
+    struct fs_volume volume = {0};
+    struct slice text;
+    uint64_t options = 0;
+    if (!backup__member_is_volume(member))
+        return !member->path.n && backup__member_has_xattr(member, IN_UNFINISHED_XATTR);
+    if (backup__member_get_xattr(member, KV_OPTIONS_XATTR, &text)) backup__decimal(text, &options);
+    fs_volume_take_options(&volume, options & FS_VOLUME_OPTIONS_0_13);
+    return volume.unfinished || backup__member_has_xattr(member, UNFINISHED_XATTR);
+}
+
+void backup__put_identity(struct buf *out, const struct fs_attr *dir)
+{
+    buf_printf(out, "%" PRIu64 " %" PRId64 " ", fs_untagged(dir->ino), dir->btime);
 }
 
 bool backup__member_is_volume(const struct backup__member *member)

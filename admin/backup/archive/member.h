@@ -25,6 +25,10 @@
 #define SCHEDULE_XATTR QUOTA_XATTR_PREFIX "schedule"
 /* The top directory has the time of the archive's tree, in seconds since 1970. */
 #define TIME_XATTR QUOTA_XATTR_PREFIX "time"
+/* It also has its inode number, its birth time and its path in the cluster, separated by spaces. */
+#define ORIGIN_XATTR QUOTA_XATTR_PREFIX "origin"
+/* It has this one if it lies inside a volume that was unfinished. */
+#define IN_UNFINISHED_XATTR QUOTA_XATTR_PREFIX "unfinished"
 /* See compression.h. */
 #define COMPRESSION_XATTR "trusted.quorumfs.compression"
 
@@ -53,6 +57,10 @@ bool backup__member_is_volume(const struct backup__member *member);
 bool backup__member_is_excluded(const struct backup__member *member);
 /* Returns whether it is excluded only because its snapshot is a scheduled one. */
 bool backup__member_is_unscheduled(const struct backup__member *member);
+/* Returns whether it is the root of an unfinished volume, or the top of an archive that was made inside one. */
+bool backup__member_is_unfinished(const struct backup__member *member);
+/* Appends the start of ORIGIN_XATTR for this directory, up to the path. */
+void backup__put_identity(struct buf *out, const struct fs_attr *dir);
 /* Returns whether an attribute of this name describes the member to quorumfs itself. Such attributes are not copied. */
 bool backup__member_is_mark(const struct backup__member *member, struct slice name);
 bool backup__xattr_has_prefix(struct slice name, const char *prefix);

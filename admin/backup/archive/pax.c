@@ -18,13 +18,17 @@ struct record {
     size_t length;
 };
 
+static size_t size_of(const struct ustar *header)
+{
+    char digits[sizeof header->size + 1] = "";
+    memcpy(digits, header->size, sizeof header->size);
+    return strtoull(digits, NULL, 8);
+}
+
 size_t backup__pax_length(const uint8_t *block)
 {
     const struct ustar *header = (const struct ustar *)block;
-    char digits[sizeof header->size + 1] = "";
-    if (header->type != 'x' || memcmp(header->magic, "ustar", strlen("ustar")) != 0) return 0;
-    memcpy(digits, header->size, sizeof header->size);
-    return strtoull(digits, NULL, 8);
+    return header->type == 'x' && memcmp(header->magic, "ustar", strlen("ustar")) == 0 ? size_of(header) : 0;
 }
 
 size_t backup__decimal(struct slice text, uint64_t *value)
@@ -62,6 +66,42 @@ static void take_xattr(struct backup__pax *pax, const struct record *record)
     put_slice32(&pax->xattrs, record->value);
 }
 
+bool backup__pax_lacks_entries(struct slice list, uint8_t *before)
+{
+    bool lacks = false;
+    for (size_t i = 0; i < list.n; *before = list.p[i++]) lacks |= !*before && list.p[i] == 'N';
+    return lacks;
+}
+
+static bool has_text(struct slice bytes, const char *text) { return memmem(bytes.p, bytes.n, text, strlen(text)); }
+
+/* A label is "TEXT Volume N". */
+static bool labels_later_part(struct slice label)
+{
+    static const char word[] = " Volume ";
+    size_t digits = label.n;
+    while (digits && isdigit(label.p[digits - 1])) digits--;
+    uint64_t number;
+    backup__decimal(slice_after(label, digits), &number);
+    return number > 1 && digits >= strlen(word) && memcmp(label.p + digits - strlen(word), word, strlen(word)) == 0;
+}
+
+/* A label, a global header or a long name can precede the rest of the file that the previous part has begun. */
+bool backup__pax_is_later_part(struct slice start)
+{
+    while (start.n >= TAR_BLOCK) {
+        const struct ustar *header = (const struct ustar *)start.p;
+        const struct slice data = slice_sub(start, TAR_BLOCK, min_u64(size_of(header), start.n - TAR_BLOCK));
+        if (header->type == 'M' || (header->type == 'g' && has_text(data, " GNU.volume.offset="))) return true;
+        if (header->type == 'V' &&
+            labels_later_part(slice_of(header->name, strnlen(header->name, sizeof header->name))))
+            return true;
+        if (header->type != 'V' && header->type != 'g' && header->type != 'L') return false;
+        start = slice_after(start, min_u64(start.n, TAR_BLOCK + (data.n + TAR_BLOCK - 1) / TAR_BLOCK * TAR_BLOCK));
+    }
+    return false;
+}
+
 /* Returns true if libarchive must not see the record. */
 static bool take_record(struct backup__pax *pax, const struct record *record, bool has_xattrs)
 {
@@ -76,6 +116,8 @@ static bool take_record(struct backup__pax *pax, const struct record *record, bo
         backup__decimal(record->value, &pax->major);
     } else if (slice_eq(record->key, slice_str("SCHILY.devminor"))) {
         backup__decimal(record->value, &pax->minor);
+    } else if (slice_eq(record->key, slice_str("GNU.dumpdir"))) {
+        pax->lacks_entries = backup__pax_lacks_entries(record->value, &(uint8_t){0});
     } else {
         return has_xattrs && slice_extends(record->key, "LIBARCHIVE.xattr."); /* bsdtar writes each attribute twice. */
     }
@@ -137,6 +179,7 @@ void backup__pax_clear(struct backup__pax *pax)
     buf_clear(&pax->access_acl);
     buf_clear(&pax->default_acl);
     pax->size = pax->major = pax->minor = 0;
+    pax->lacks_entries = false;
 }
 
 void backup__pax_free(struct backup__pax *pax)

@@ -16,6 +16,7 @@ struct backup__pax {
     struct buf access_acl, default_acl;
     uint64_t major, minor; /* 0: libarchive has the number */
     uint64_t size;         /* 0: libarchive has the size */
+    bool lacks_entries;    /* See backup__pax_lacks_entries(). */
 };
 
 /* Returns the number of digits at the start of `text`. Their value saturates. */
@@ -27,6 +28,11 @@ bool backup__pax_take(struct backup__pax *pax, uint8_t *records, size_t length);
 /* In a header with binary names, libarchive cuts the name of a sparse file, and readers prefer that record to the whole
  * path. This turns it into a comment. Bytes that are not records stay as they are. */
 void backup__pax_hide_cut_name(uint8_t *records, size_t length);
+/* `tar --listed-incremental` gives each directory a list of its entries, in a record or as its data. Returns whether
+ * this part of one has an entry that the archive lacks. *before is the byte before the part, or 0 at the start. */
+bool backup__pax_lacks_entries(struct slice list, uint8_t *before);
+/* Returns whether these first bytes are those of a later part of `tar --multi-volume`. */
+bool backup__pax_is_later_part(struct slice start);
 void backup__pax_clear(struct backup__pax *pax);
 void backup__pax_free(struct backup__pax *pax);
 

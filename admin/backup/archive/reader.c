@@ -55,6 +55,8 @@ void backup__reader_open(struct backup__reader *r, struct backup_job *job, int f
     *r = (struct backup__reader){.job = job, .decoder = libarchive.read_new()};
     check(r->decoder);
     r->source = backup__source_open(job, fd, &r->member.path);
+    r->unread = backup__source_next(r->source);
+    r->is_later_part = backup__pax_is_later_part(r->unread);
     libarchive.read_support_format_tar(r->decoder);
     if (libarchive.read_open(r->decoder, r, NULL, on_input, NULL)) backup__source_fail(r->source, r->decoder);
 }
@@ -67,6 +69,17 @@ static bool header_is_intact(struct archive *decoder, int status)
     return status == ARCHIVE_OK || (warning && strstr(warning, "can't be converted"));
 }
 
+/* Only the list of GNU tar gives a directory data. */
+static bool lists_absent_entry(struct backup__reader *r)
+{
+    struct slice list;
+    uint8_t before = 0;
+    bool lacks = false;
+    for (uint64_t off; backup__reader_data(r, &list, &off); r->job->progress.bytes -= list.n)
+        lacks |= backup__pax_lacks_entries(list, &before);
+    return lacks;
+}
+
 static void take_entry(struct backup__reader *r, struct archive_entry *entry)
 {
     struct backup__member *member = &r->member;
@@ -75,6 +88,7 @@ static void take_entry(struct backup__reader *r, struct archive_entry *entry)
     put_bytes(&r->previous_path, buf_slice(&member->path));
     const char *refusal = backup__member_from_entry(member, entry, &r->pax, own);
     const char *path = libarchive.entry_pathname(entry);
+    r->partial = r->pax.lacks_entries;
     backup__pax_clear(&r->pax);
     if (refusal) backup_fail(r->job, -EINVAL, "cannot restore " PATH_FORMAT ": %s", path ? path : "", refusal);
     if (member->hard_link)
@@ -84,6 +98,8 @@ static void take_entry(struct backup__reader *r, struct archive_entry *entry)
     if (!r->repeated) r->in_volume = own && backup__member_is_volume(member);
     r->omitted =
         r->in_volume && (backup__member_has_xattr(member, OMITTED_XATTR) || backup__member_is_unscheduled(member));
+    r->unfinished = own && !r->repeated && backup__member_is_unfinished(member);
+    if (S_ISDIR(member->attr.mode) && member->attr.size) r->partial |= lists_absent_entry(r);
     struct slice time;
     if (r->members == 0) r->job->archive.time_s = 0;
     if (own && !member->path.n && backup__member_get_xattr(member, TIME_XATTR, &time))
@@ -158,8 +174,10 @@ static int read_all(struct backup_job *job, int fd)
     struct backup__reader reader;
     job->progress.verifying = true;
     backup__reader_open(&reader, job, fd);
-    while (backup__reader_next(&reader))
+    while (backup__reader_next(&reader)) {
         if (reader.omitted) backup__warn_of_omitted(job, &reader.member.path);
+        if (reader.unfinished) backup__warn_of_unfinished(job, &reader.member.path);
+    }
     backup__reader_close(&reader);
     return job->err;
 }

@@ -14,9 +14,12 @@ struct backup__reader {
     struct buf header;   /* the extended header that the decoder is reading */
     struct backup__pax pax;
     struct backup__member member;
-    bool repeated;  /* The member only adds extended attributes to an earlier one. */
-    bool in_volume; /* The last member that was not repeated is a volume. */
-    bool omitted;   /* The member says that the archive lacks the files of that volume because of the schedule. */
+    bool repeated;      /* The member only adds extended attributes to an earlier one. */
+    bool in_volume;     /* The last member that was not repeated is a volume. */
+    bool omitted;       /* The member says that the archive lacks the files of that volume because of the schedule. */
+    bool unfinished;    /* as in backup__member_is_unfinished() */
+    bool partial;       /* The member is a directory in an increment of GNU tar, which lacks some of its entries. */
+    bool is_later_part; /* of `tar --multi-volume` */
     struct buf previous_path;
     uint64_t members;
     struct slice rest; /* data that backup__reader_run() has not returned yet */

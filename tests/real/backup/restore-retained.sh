@@ -24,6 +24,6 @@ done
 q volume clone /db /twin
 expect 1 'nothing was restored.*would free 0 ' q restore --replace --no-undo --to /db new.tar
 [ "$(ls "$M/db")" = old ] || die "the refusal has changed the volume"
-q volume delete --recursive --yes /twin
+q volume delete --recursive --yes --no-undo /twin
 q restore --replace --no-undo --to /db new.tar
 cmp new "$M/db/new"

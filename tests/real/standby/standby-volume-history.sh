@@ -53,7 +53,7 @@ manual_example STANDBY "An old version from a volume" |
 grep -qx orders home/mnt/db/table.restored
 
 say "they outlast the volume, but only for root"
-for volume in /db /closed/{moved,inner}; do on home volume delete --recursive --yes "$volume"; done
+for volume in /db /closed/{moved,inner}; do on home volume delete --recursive --yes --no-undo "$volume"; done
 rmdir home/mnt/closed
 copy home vault
 refute test -e "$latest/db"

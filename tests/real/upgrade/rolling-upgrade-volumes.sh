@@ -28,11 +28,11 @@ replace_and_delete() {
     listing "$M/db" >saved
     echo later >"$M/db/surplus"
     expect 1 'nothing has been changed.*--force' flock "$M/db/large" "$QFS" restore --replace --to /db db.tar
-    expect 1 'nothing was deleted.*--force' flock "$M/db/large" "$QFS" volume delete /db --recursive --yes
+    expect 1 'nothing was deleted.*--force' flock "$M/db/large" "$QFS" volume delete /db --recursive --yes --no-undo
     mkdir -p held
     old mount -o exclusive "$C:/db" held
     expect 1 "is held by" q restore --replace --to /db db.tar
-    expect 1 "is held by" q volume delete /db --recursive --yes
+    expect 1 "is held by" q volume delete /db --recursive --yes --no-undo
     umount held
     until_ok 30 touch "$M/db/surplus"
 
@@ -45,7 +45,7 @@ replace_and_delete() {
     listing "$M/db" | diff saved -
 
     echo unsent >"$M/db/surplus"
-    q volume delete /db --recursive --yes
+    q volume delete /db --recursive --yes --no-undo
     refute test -e "$M/db"
 }
 

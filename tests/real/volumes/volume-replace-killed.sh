@@ -62,7 +62,7 @@ done
 say "the restore had $steps steps, and $unfinished kills left it unfinished"
 ((unfinished > 3)) || die "too few kills have met the restore"
 
-kill_everywhere deleted volume delete --recursive --yes
+kill_everywhere deleted volume delete --recursive --yes --no-undo
 unfinished=0
 for ((step = 1; step <= steps; step++)); do
     volume=/deleted-$step
@@ -73,7 +73,7 @@ for ((step = 1; step <= steps; step++)); do
         is "new-1 new-2"
         refute is_unfinished
     fi
-    u volume delete "$volume" --recursive --yes
+    u volume delete "$volume" --recursive --yes --no-undo
     refute exists
 done
 say "the deletion had $steps steps, and $unfinished kills left it unfinished"

@@ -47,13 +47,13 @@ expect 1 '' replace - < <(true)
 expect 1 'is an increment' replace tue.tar
 expect 1 'needs a regular file' replace --no-undo - < <(cat full.tar)
 expect 1 'nothing has been changed.*--force' flock "$M/db/version" "$QFS" restore --replace --to /db full.tar
-expect 1 'nothing was deleted.*--force' flock "$M/db/version" "$QFS" volume delete /db --recursive --yes
+expect 1 'nothing was deleted.*--force' flock "$M/db/version" "$QFS" volume delete /db --recursive --yes --no-undo
 q backup -q all.tar
-expect 1 'omit --replace' replace all.tar
+expect 1 'omit --replace' replace all.tar --force
 refute grep -e --files-only <<<"$said"
 own service /db
 expect 1 "is held by .*$WORK/service" replace full.tar
-expect 1 "is held by .*$WORK/service" q volume delete /db --recursive --yes
+expect 1 "is held by .*$WORK/service" q volume delete /db --recursive --yes --no-undo
 umount service
 until_ok 20 holder_is /db
 has_state today
@@ -84,16 +84,16 @@ has_state tuesday
 say "--no-undo keeps the present files if the new ones are too many, or if the archive is one of them"
 q volume create /few --files 3
 echo present >"$M/few/file"
-expect 1 'nothing was restored.*4 files' q restore --replace --no-undo --to /few full.tar tue.tar
+expect 1 'nothing was restored.*4 files' q restore --replace --no-undo --force --to /few full.tar tue.tar
 q backup -q --path /few few.tar
 cp few.tar "$M/few"
 expect 1 'would delete the archive' q restore --replace --no-undo --to /few "$M/few/few.tar"
 expect 1 'would delete the archive' q restore --replace --no-undo --to /few - <"$M/few/few.tar"
 grep present "$M/few/file"
 q volume set /few --files 4
-q restore --replace --no-undo --to /few full.tar tue.tar
+q restore --replace --no-undo --force --to /few full.tar tue.tar
 listing "$M/few" | diff tuesday -
-flock "$M/few/version" "$QFS" volume delete /few --recursive --yes --force
+flock "$M/few/version" "$QFS" volume delete /few --recursive --yes --force --no-undo
 refute test -e "$M/few"
 
 say "a volume that its parent protects keeps its files"
@@ -101,7 +101,7 @@ q volume create /plain/kept
 echo present >"$M/plain/kept/file"
 for flag in i a; do
     chattr +$flag "$M/plain"
-    expect 1 'nothing was deleted.*chattr' q volume delete /plain/kept --recursive --yes
+    expect 1 'nothing was deleted.*chattr' q volume delete /plain/kept --recursive --yes --no-undo
     chattr -$flag "$M/plain"
 done
 grep present "$M/plain/kept/file"

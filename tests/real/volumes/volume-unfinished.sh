@@ -36,12 +36,12 @@ q snapshot create whole
 refute grep -F quorumfs.unfinished <(getfattr -m - "$M/db")
 starts /db
 expect 1 'in the middle of' q volume clone /db /clone --from half
-q backup -q --snapshot half --path /db half.tar
-expect 0 'while a volume was unfinished' q restore half.tar --to /restored
+expect 7 'is unfinished' q backup -q --snapshot half --path /db half.tar
+expect 7 'is unfinished' q restore half.tar --to /restored
 expect 1 'is unfinished' own service /restored
 expect 0 'stays unfinished' q undelete --from half /db --to /copy
 expect 1 'is unfinished' own service /copy
-expect 0 'stays unfinished' q volume rollback /db half
+expect 0 'stays unfinished' q volume rollback /db half --force
 expect 1 'is unfinished.*roll it back to another one' own service /db
 q volume rollback /db whole
 refute grep -F quorumfs.unfinished <(getfattr -m - "$M/db")

@@ -1,0 +1,73 @@
+/* safeguard.c - see safeguard.h. */
+#include "cli/backup/safeguard.h"
+
+#include "admin/client/identities/identity.h"
+#include "base/format.h"
+#include "base/scoped.h"
+#include "cli/backup/catalog.h"
+#include "kv/proto/unscheduled.h"
+#include "kv/service.h"
+#include "util/text.h"
+
+/* ---- services ---- */
+
+/* A confined identity may not ask, and is kept out only while the service holds the volume. */
+int safeguard_volume(struct cli_client *client, uint64_t timeout_ms, uint64_t volume)
+{
+    SCOPED_BUF reply = {0};
+    struct kv_service service;
+    if (cli_identity_volume()[0]) return 0;
+    const int err =
+        cli_call(client, &(struct kv_op){.code = KV_SERVICE_LIST, .ino = volume - 1}, timeout_ms, NULL, &reply);
+    if (err < 0) return catalog_failed(err, "look for the service of the volume");
+    struct reader in = reader_of(buf_slice(&reply));
+    const bool found = kv_service_next(&in, &service);
+    if (in.bad) return catalog_failed(QE_FRAME, "look for the service of the volume");
+    if (!found || service.volume != volume || !service.count || service.is_stopped || service.is_standby) return 0;
+    SCOPED_TEXT path = str_printf("/%.*s", (int)service.key.n, (const char *)service.key.p);
+    return fail(EXIT_FAILED,
+                "nothing has been changed, because the service %s has not been stopped; first run "
+                "`quorumfs service stop %s`",
+                text_show(service.name).text, text_word(path).text);
+}
+
+int safeguard_path(struct cli_client *client, uint64_t timeout_ms, const char *path)
+{
+    struct backup_job job = {.loop = client->loop, .kv = client->kv, .timeout_ms = timeout_ms};
+    struct fs_attr root;
+    if (backup_find(&job, NULL, path, &root, NULL) == 0) return safeguard_volume(client, timeout_ms, root.ino);
+    return job.err == -ETIMEDOUT ? catalog_job_failed(&job, client) : 0;
+}
+
+/* ---- the way back ---- */
+
+/* Returns 1, 0 or an error. */
+static int has_files(struct cli_client *client, uint64_t timeout_ms, const struct fs_snapshot *snapshot,
+                     uint64_t volume)
+{
+    const uint64_t tag = fs_snapshot_tag(snapshot->id);
+    const struct kv_op omitted = kv_op_unscheduled(volume, tag);
+    SCOPED_BUF ids = {0};
+    struct kv_reply root;
+    int err = cli_call(client, &omitted, timeout_ms, NULL, &ids);
+    if (!err && kv_unscheduled_has(buf_slice(&ids), volume)) return 0;
+    if (!err) err = cli_call(client, &(struct kv_op){.code = KV_GETATTR, .ino = volume | tag}, timeout_ms, &root, NULL);
+    if (err) return err == -ENOENT || err == -ESTALE ? 0 : err;
+    return root.attr.size != 0;
+}
+
+int safeguard_find_copy(struct cli_client *client, uint64_t timeout_ms, const struct fs_volume *volume, struct buf *out)
+{
+    struct catalog catalog = {0};
+    char date[IO_DATE_MAX];
+    int code = volume->no_snapshots ? 0 : catalog_load(&catalog, client, timeout_ms, 0);
+    for (size_t i = catalog.count; !code && !out->n && i-- > 0;) {
+        const struct fs_snapshot *s = &catalog.snapshots[i];
+        const int found = has_files(client, timeout_ms, s, volume->id);
+        if (found < 0) code = catalog_failed(found, "look for a snapshot that has the volume");
+        if (found > 0)
+            buf_printf(out, "'%s' of %s", text_show(s->name).text, io_date(s->time / (int64_t)NS_PER_S, date));
+    }
+    catalog_free(&catalog);
+    return code;
+}
