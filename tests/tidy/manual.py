@@ -12,7 +12,7 @@ TOP = Path(__file__).resolve().parents[2]
 PROGRAM = sys.argv[1]
 OWN_PAGES = {"kv": ["quorumfs-kv.1"], "mr": ["quorumfs-mr.1", "quorumfs-mr-tables.1", "quorumfs-mr-each.1"],
              "mount": ["mount.quorumfs.8"]}
-HISTORY_PAGES = {"UPGRADING.md", "upgrade.md", "FORMATS.md"}
+HISTORY_PAGES = {"UPGRADING.md", "FORMATS.md"}
 MEASURED_PAGES = {"README.md", "PERFORMANCE.md", "BENCHMARKS.md"}
 # Released programs and example files send users to these pages and headings.
 CITED = {
