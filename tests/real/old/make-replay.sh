@@ -15,6 +15,8 @@
 . "$TOP/tests/real/lib/gateway.sh"
 # shellcheck source=tests/real/lib/contents.sh
 . "$TOP/tests/real/lib/contents.sh"
+# shellcheck source=tests/real/old/contender.sh
+. "$TOP/tests/real/old/contender.sh"
 export LC_ALL=C
 use_fixture_sites
 P=$WORK/plain W=$WORK/writeback seed=0
@@ -56,9 +58,12 @@ standbys() {
     ! since 7 || on origin quota set 4322 --files 5000
     ! since 9 || on origin compression on
     ! since 13 || on origin snapshot schedule --volume /imported --weekly 1
+    ! since 14 || on origin volume create /own-history --no-scheduled-snapshots
+    ! since 14 || on origin snapshot schedule --volume /own-history --every 1s --keep 2
     site home init --standby "$(on origin token create --standby)"
     for _ in 1 2 3; do
         churn 60 "$SITES/origin/mnt/imported"
+        ! since 14 || churn 60 "$SITES/origin/mnt/own-history"
         copy origin home
     done
     on home standby set --max-lag 2h
@@ -70,6 +75,7 @@ standbys() {
     ! since 9 || on home compression off
     on home snapshot schedule --off
     ! since 13 || on home snapshot schedule --volume /imported --off
+    ! since 14 || on home snapshot schedule --volume /own-history --off
     site vault init --standby "$(on home token create --standby)" --no-mount
     copy home vault
     note_digest
@@ -119,7 +125,7 @@ entries() {
     local i lasting brief
     gateway a --token-file "$WORK/token" --node-name host1
     lasting=$(new_session a '{"Name": "lasting", "TTL": "24h"}')
-    brief=$(new_session a '{"Name": "brief", "TTL": "10s", "Behavior": "delete"}')
+    brief=$(new_session a '{"Name": "brief", "TTL": "10m", "Behavior": "delete"}')
     for i in {1..12}; do puts a "app/$((i % 3))/k$i?flags=$i" "$(seq $((i * i)))"; done
     puts a "app/leader?acquire=$lasting" host1
     puts a "app/brief?acquire=$brief" host1
@@ -201,6 +207,49 @@ refusals() {
     expect 1 . kv put database/key refused
     note_digest
     detach "$WORK/exclusive"
+}
+
+services() {
+    local host contenders=()
+    ask volume create /served --exclusive
+    for host in first second; do
+        contend "$C" served $host
+        contenders+=($!)
+        until_ok 60 service_shows "$C" served $host
+    done
+    until_ok 60 service_shows "$C" served running
+    note_digest
+    expect 1 . ask volume delete /served
+    expect 1 busy mv "$P/served" "$P/renamed"
+    ask service move served --to second
+    note_digest
+    ask service stop served
+    note_digest
+    ask service start served
+    kill "${contenders[@]}"
+    wait "${contenders[@]}"
+    note_digest
+}
+
+# A file that is closed and then deleted keeps its last permissions. A running program cannot be overwritten.
+last_rights() {
+    mkdir "$P/closed"
+    for name in deleted replaced kept; do echo $name >"$P/closed/$name"; done
+    ask snapshot create open
+    chmod 600 "$P/closed"/*
+    rm "$P/closed/deleted"
+    sed -i s/e/E/ "$P/closed/replaced"
+    mv "$P/closed/kept" "$P/closed/renamed"
+    note_digest
+    ask undelete --from open /closed/deleted
+    cp /bin/sleep "$P/closed/program"
+    "$P/closed/program" 600 &
+    until_ok 60 grep -q program /proc/$!/comm
+    expect 1 busy cp /bin/true "$W/closed/program"
+    note_digest
+    kill $!
+    ask snapshot schedule --when-full delete
+    ask snapshot schedule --when-full keep-day
 }
 
 has_scheduled_snapshot() { ask snapshot list | grep -q ^every; }
@@ -380,6 +429,8 @@ if since 8; then entries; fi
 if since 9; then compression; fi
 if since 13; then volume_snapshots; fi
 if since 13; then refusals; fi
+if since 14; then services; fi
+if since 14; then last_rights; fi
 if since 9; then kept_pages; fi
 yes fragment | dd of="$P/fragmented" bs=1K count=200 iflag=fullblock oflag=sync status=none
 interruption conflict cp "$P/keys/once" "$P/conflict/damaged"

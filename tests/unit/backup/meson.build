@@ -18,7 +18,7 @@ test('backup-undelete', executable('test_backup_undelete',
 
 replayed = []
 foreach release : ['e6c40c7', '0.1.0', '0.2.0', '0.3.0', '0.4.0', '0.5.0', '0.6.0', '0.7.0', '0.8.0',
-    '0.9.0', '0.10.0', '0.11.0', '0.12.0', '0.13.0']
+    '0.9.0', '0.10.0', '0.11.0', '0.12.0', '0.13.0', '0.14.0']
   replayed += meson.project_source_root() / 'tests/fixtures/replay' / release + '.tar.xz'
 endforeach
 test('replay', executable('test_replay', 'test_replay.c', dependencies: [recover_dep, cmocka]), args: replayed,
