@@ -15,7 +15,9 @@ struct io__direct_history {
     _Atomic uint64_t ranges[IO_DIRECT_WORDS];
 };
 
-/* Returns whether most of the range is in the page cache, without starting to read it. */
+/* Returns whether most of the range is in the page cache, without starting to read it. It maps the file, and the
+ * whole process waits while mmap(2) does. The descriptor must therefore have O_NOATIME, and belong to no data disk,
+ * whose filesystem may have other reasons to wait. */
 bool io__is_cached(int fd, uint64_t off, uint32_t n);
 /* Records a read of an uncached range, and returns whether it should be direct. */
 bool io__direct_choose(struct io__direct_history *history, const struct disk_io *io);

@@ -145,7 +145,9 @@ static int open_fd(struct io__files *f, const char *name, bool create, bool *cre
         *created = fd >= 0;
     } while (fd < 0 && errno == EEXIST);
     if (fd < 0 && errno == EROFS && !create) fd = openat(f->dir, name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
-    return fd < 0 ? -errno : fd;
+    if (fd < 0) return -errno;
+    (void)fcntl(fd, F_SETFL, O_NOATIME); /* for io__is_cached(); only the owner may, but a node owns its files */
+    return fd;
 }
 
 /* Puts a new file into the cache unless names have changed or somebody was faster. */
@@ -362,9 +364,9 @@ static bool read_for_work(struct io__files *f, const struct disk_io *io)
     struct file *file;
     if (io->uncached || io->n <= 2 * IO_WORK_STEP || get(f, io->name, false, &file)) return false;
     bool complete = false;
-    if (io__is_cached(file->fd, io->off, io->n))
+    if (!f->reads_directly || io__is_cached(file->fd, io->off, io->n))
         complete = read_in_steps(file->fd, io);
-    else if (f->reads_directly && io__direct_choose(&file->history, io))
+    else if (io__direct_choose(&file->history, io))
         complete = io__direct_read(direct_fd(f, file), io);
     put(f, file);
     return complete;
