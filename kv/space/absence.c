@@ -19,7 +19,6 @@ static plan_set given_up(const struct budget *b, const struct place_member *seen
 {
     plan_set result = 0;
     plan_for_each(m, b->all & ~b->reachable) result |= is_expected(b, m, &seen[m]) ? 0 : plan_one(m);
-    plan_for_each(m, b->degraded) result |= expects_disk(b, &seen[m]) ? 0 : plan_one(m);
     return result;
 }
 

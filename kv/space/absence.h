@@ -11,8 +11,8 @@
 /* Changes the budget as if they were back, and as if no log kept a margin. `seen` is in the order of
  * b->members. Returns false if nothing is known about some voter, which then counts like the largest member. */
 bool absence_ignore(struct budget *b, const struct place_member *seen, const struct omap *map);
-/* As budget_keeps_snapshots(). After --repair-after, the cluster no longer expects a member or a disk back, nor the
- * space of other programs' files that have stopped growing. */
+/* As budget_keeps_snapshots(). After --repair-after, the cluster no longer expects a member back, nor the space of
+ * other programs' files that have stopped growing. It waits for a disk until the owner replaces or removes it. */
 bool absence_keeps_snapshots(const struct budget *b, const struct place_member *seen);
 /* Returns whether a rebalance is to be expected, because a member has just arrived or is going to regain a disk. */
 bool absence_moves_data(const struct budget *b, const struct place_member *seen);

@@ -154,7 +154,7 @@ bool budget_makes_up(const struct budget_balance *b, struct fs_tally dying, uint
 /* Returns whether `a` has more space than `b`, by more than a few segments. */
 bool budget_is_better(const struct budget_balance *a, const struct budget_balance *b);
 /* Returns whether a shortage may pass by itself, or has another cause than the cluster's data. Nobody waits for the
- * members in `given_up` or for their missing disks. */
+ * members in `given_up`. */
 bool budget_keeps_snapshots(const struct budget *b, plan_set given_up);
 /* Returns what is available if writes continue without the members whose disks other programs have long mostly used.
  * It is 0 if that gains next to nothing, or if commits need them. */

@@ -87,6 +87,32 @@ static void filled_disk_deletes_no_snapshot_after_restarts(uint64_t seed)
     story_end(w);
 }
 
+/* Both members are needed, and the first has little space without its data disk. Deleting the snapshots would let
+ * writes go on, but everything fits once that disk is back. The fault lasts much longer than --repair-after. */
+static void lacking_disk_costs_no_snapshot(uint64_t seed)
+{
+    static const enum laws_fault_code faults[] = {FAULT_STORE_HANGING, FAULT_STORE_UNMOUNTED, FAULT_STORE_READ_ONLY};
+    for (unsigned i = 0; i < 2 * sizeof faults / sizeof *faults; i++) {
+        struct laws *w = story_begin(seed, "10", KV_COPIES_AUTO, 3 * MIB);
+        unsigned refused = 0;
+        laws_schedule_snapshots(w);
+        laws_sleep(w, 12000);
+        while (w->nfiles > 1) laws_delete(w, w->files);
+        story_shrink(w, 1, MIB);
+        story_strike(w, 1, faults[i / 2]);
+        if (i % 2) laws_restart_together(w);
+        for (const uint64_t end = laws_now(w) + 120000; laws_now(w) < end; laws_sleep(w, 1000))
+            refused += laws_write(w, FILE_BYTES) == -ENOSPC;
+        REQUIRE(w, !laws_expired_snapshots(w) && status_at_least(w->view.leader->snapshot_bytes, 2 * MIB));
+        REQUIRE(w, refused && laws_reports(w, PROBLEM_DISK_FAULTY, 1, ""));
+        laws_end_faults(w, UINT64_MAX);
+        laws_sleep(w, LAWS_RESUME_MS + LAWS_NOTICE_MS);
+        story_write(w, 4 * FILE_BYTES);
+        REQUIRE(w, !laws_expired_snapshots(w));
+        story_end(w);
+    }
+}
+
 /* A warning stays cleared as long as its event is the same. */
 static void disk_errors_stay_the_same_event(uint64_t seed)
 {
@@ -490,6 +516,7 @@ static void store_that_no_checkpoint_describes_is_awaited(uint64_t seed)
 const struct story restart_stories[] = {
     {STORY(every_fault_outlasts_restarts)},
     {STORY(filled_disk_deletes_no_snapshot_after_restarts)},
+    {STORY(lacking_disk_costs_no_snapshot)},
     {STORY(disk_errors_stay_the_same_event)},
     {STORY(worn_store_stays_failed_until_it_is_accepted)},
     {STORY(restarts_do_not_postpone_a_repair)},
