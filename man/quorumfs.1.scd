@@ -65,8 +65,9 @@ these names the same directory:
 	With *-C* _CLUSTER_:/home, paths start at /home. They also do if the command runs without *-C* inside a mount that
 	shows only /home.
 
-In /mnt/quorumfs/staging, the name *db* could mean /db or /staging/db. *volume delete*, *volume rollback*, *restore
---replace* and *snapshot delete* refuse it if /db exists. Other commands that take a directory refuse it if both exist.
+In /mnt/quorumfs/staging, the name *db* could mean /db or /staging/db. *volume delete*, *volume rollback*,
+*restore --replace* and *snapshot delete* refuse it if /db exists. Other commands that take a directory refuse it if both
+exist.
 
 # COMMANDS
 

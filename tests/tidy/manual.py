@@ -117,6 +117,13 @@ def check_headings():
                         if headings.count(heading) > 1)
 
 
+def check_syntax():
+    """A build of only the program does not convert the man pages."""
+    for path in sorted((TOP / "man").glob("*.scd")):
+        result = subprocess.run(["scdoc"], input=path.read_text(), capture_output=True, text=True, check=False)
+        problems.extend(f"{path.name}: {line}" for line in result.stderr.splitlines())
+
+
 def check_mount_options():
     options = re.findall(r"^  (\w+=?)", output(PROGRAM, "mount", "--help").split("Mount options:")[1], re.M)
     assert "timeout=" in options, options
@@ -227,6 +234,7 @@ check_links()
 check_index()
 check_guides_are_tested()
 check_headings()
+check_syntax()
 check_mount_options()
 check_completion_context()
 check_packaging()
