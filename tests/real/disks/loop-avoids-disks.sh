@@ -38,7 +38,8 @@ refute grep -E "^$node +[a-z0-9_]+\((AT_FDCWD<[^>]*>, )?([0-9]+<|\")$WORK/disk" 
 refute grep -E "mmap\(.*<$WORK/disk/" trace
 checked=0
 for link in "/proc/$node"/fd/*; do
-    [[ $(readlink "$link") == "$D"/n1/seg-* ]] && flags=$(sed -n 's/^flags:\s*//p' "${link/\/fd\//\/fdinfo\/}") || continue
+    [[ $(readlink "$link") == "$D"/n1/seg-* ]] || continue
+    flags=$(sed -n 's/^flags:\s*//p' "/proc/$node/fdinfo/${link##*/}") || continue
     (((flags & 040000) || (flags & 01000000))) || die "$(readlink "$link") has neither O_DIRECT nor O_NOATIME"
     checked=$((checked + 1))
 done
