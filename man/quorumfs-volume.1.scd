@@ -44,7 +44,7 @@ See VOLUMES.md. All subcommands but *list* and *export* need the role admin. *--
 
 *volume rollback* _PATH_ _NAME_ [*--dry-run*] [*--force*] [*--no-undo*] [*--no-verify*]
 	Return a volume to a snapshot, as *undelete --replace --from* _NAME_ does. A snapshot in which the volume was
-	unfinished needs *--force*. See SNAPSHOTS.md.
+	unfinished, or had traded places with another, needs *--force*. See SNAPSHOTS.md.
 
 *volume clone* _PATH_ _TARGET_ [*--from* _NAME_] [*--size* _SIZE_] [*--files* _N_]
 	Make a volume that shares the data of another, as it is now or in a snapshot. The clone fails if its files exceed

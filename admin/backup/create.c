@@ -252,8 +252,10 @@ static void describe_top(struct creation *c, struct backup__member *top)
         backup__member_add_xattr(top, slice_str(IN_UNFINISHED_XATTR), slice_str("1"));
 }
 
-static void report_excluded(struct creation *c, struct backup__member *volume)
+/* Of the excluded volumes, backup__quotas_describe() leaves only those with --no-snapshots. */
+static void describe_excluded(struct creation *c, struct backup__member *volume)
 {
+    if (volume->attr.size) backup__member_add_xattr(volume, slice_str(EMPTIED_XATTR), slice_str("1"));
     if (volume->path.n)
         backup__warn(c->job, "the volume " PATH_FORMAT " is empty in this backup, because snapshots leave it out",
                      backup__text(&volume->path));
@@ -274,11 +276,9 @@ static void write_tree(struct creation *c, int fd, bool compress)
     backup__scan_open(&scan, c->job, c->trees[1], &c->dir);
     for (uint64_t page = 1; backup__drafts_skip(&scan); page = scan.pages) {
         if (scan.pages != page) write_members(c);
-        if (backup__member_is_unscheduled(&scan.member))
-            backup__warn_of_omitted(c->job, &scan.member.path);
-        else if (c->job->snapshot && backup__member_is_excluded(&scan.member))
-            report_excluded(c, &scan.member);
+        if (backup__member_is_unscheduled(&scan.member)) backup__warn_of_omitted(c->job, &scan.member.path);
         backup__quotas_describe(c->job, &scan.member);
+        if (c->job->snapshot && backup__member_is_excluded(&scan.member)) describe_excluded(c, &scan.member);
         backup__compression_describe(c->job, &scan.member);
         if (!scan.member.path.n) describe_top(c, &scan.member);
         if (backup__member_is_unfinished(&scan.member))

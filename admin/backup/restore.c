@@ -452,7 +452,7 @@ static void extract(struct restore *r, bool is_stream, bool was_empty, bool is_l
             backup__compression_restore(r->job, was_empty);
         if (is_stream) admit(&r->observer, r->reader);
         if (!r->job->err && r->must_empty) empty_target(r, is_stream);
-        if (is_last && r->reader->unfinished)
+        if (is_last && (r->reader->unfinished || backup__member_lacks_exclusive_files(member)))
             backup__warn_of_unfinished(r->job, member->path.n ? &member->path : r->volumes.target);
         if (!r->job->err) restore_member(r, member);
     }

@@ -256,8 +256,8 @@ static int report_omitted_volumes(const struct backup_job *job)
 static int report_unfinished(const struct backup_job *job)
 {
     return fail(EXIT_PARTIAL,
-                "the backup may lack files of %s, and is otherwise intact; keep your older backups, and make a new one "
-                "when `quorumfs volume list` shows no volume as unfinished",
+                "the backup may lack files of %s, and is otherwise intact; keep your older backups, and see "
+                "`quorumfs volume list`",
                 counted(job->unfinished, "unfinished volume", "unfinished volumes").text);
 }
 

@@ -152,10 +152,24 @@ static int take_volume(const struct rollback_holds *h, struct rollback_volume *v
                  : 0;
 }
 
+/* After two volumes have traded places, a snapshot of the cluster has a state for the path and another for the volume.
+ */
+static bool has_two_states(const struct rollback_holds *h, const struct rollback_volume *v)
+{
+    const struct fs_snapshot *snapshot = h->rollback->choices->snapshot;
+    struct fs_attr there;
+    return backup_find(job_of(h), snapshot, v->path, &there, NULL) == 0 && fs_untagged(there.ino) != v->id &&
+           backup_has_moved(job_of(h), snapshot, v->id, v->path);
+}
+
 static int check_volume(const struct rollback_holds *h, const struct rollback_volume *v)
 {
     const struct rollback *r = h->rollback;
-    if (v->stays_unfinished && r->of_volume && !job_of(h)->copy.despite_locks)
+    const bool examines_source = r->of_volume && !job_of(h)->copy.despite_locks;
+    if (examines_source && has_two_states(h, v))
+        return fail(EXIT_FAILED, "nothing has been changed, because that snapshot has this volume under another path, "
+                                 "and other files under this one; add --force to get those files");
+    if (examines_source && v->stays_unfinished)
         return fail(EXIT_FAILED, "nothing has been changed, because the volume was unfinished in that snapshot, which "
                                  "may lack files; name another one, or add --force");
     return v->is_whole || v->is_exclusive ? safeguard_volume(&r->volumes->client, job_of(h)->timeout_ms, v->id) : 0;

@@ -94,6 +94,12 @@ bool backup__member_is_unscheduled(const struct backup__member *member)
            slice_eq(reason, slice_str(KV_EXCLUDED_BY_SCHEDULE));
 }
 
+bool backup__member_lacks_exclusive_files(const struct backup__member *member)
+{
+    return backup__member_is_volume(member) && backup__member_has_xattr(member, EMPTIED_XATTR) &&
+           backup__member_has_xattr(member, KV_EXCLUSIVE_XATTR);
+}
+
 bool backup__member_is_unfinished(const struct backup__member *member)
 {
     struct fs_volume volume = {0};

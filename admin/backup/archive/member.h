@@ -21,6 +21,8 @@
 #define OMITTED_XATTR     QUOTA_XATTR_PREFIX "omitted"
 /* The value of the latter is this if the base of an increment cannot have had the volume, and otherwise "1". */
 #define OMITTED_NEW "new"
+/* This marks a volume with --no-snapshots whose files the archive lacks, because it is from a snapshot. */
+#define EMPTIED_XATTR QUOTA_XATTR_PREFIX "emptied"
 /* A volume's own schedule: the period of --every, and how many snapshots it keeps of each kind. */
 #define SCHEDULE_XATTR QUOTA_XATTR_PREFIX "schedule"
 /* The top directory has the time of the archive's tree, in seconds since 1970. */
@@ -57,6 +59,8 @@ bool backup__member_is_volume(const struct backup__member *member);
 bool backup__member_is_excluded(const struct backup__member *member);
 /* Returns whether it is excluded only because its snapshot is a scheduled one. */
 bool backup__member_is_unscheduled(const struct backup__member *member);
+/* Returns whether it is an exclusive volume with EMPTIED_XATTR. A shared one is a cache, which may come back empty. */
+bool backup__member_lacks_exclusive_files(const struct backup__member *member);
 /* Returns whether it is the root of an unfinished volume, or the top of an archive that was made inside one. */
 bool backup__member_is_unfinished(const struct backup__member *member);
 /* Appends the start of ORIGIN_XATTR for this directory, up to the path. */

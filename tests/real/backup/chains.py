@@ -134,7 +134,8 @@ class Chains(Case):
                 self.q("volume", "create", path, *options)
             (path / "inner").mkdir(parents=True)
             self.extend_chain(self.tree, of_parent)
-            self.extend_chain(path, of_path)
+            if options != ["--no-snapshots"]:   # No snapshot has its files, so such a backup fails.
+                self.extend_chain(path, of_path)
 
     def test_long_sparse_names(self):
         self.archive = Path(os.environ["TOP"], "tests/fixtures/backup-0.5.0-sparse-name.tar.zst")

@@ -56,3 +56,16 @@ save third --since second
 expect 7 "" q restore -q --to three full.tar first.tar second.tar third.tar
 cmp new "$M/three/added"
 diff -r "$tree" "$M/three"
+
+say "only --force lets a backup that lacks them replace a volume"
+q volume create /volume
+echo present >"$M/volume/file"
+expect 1 'a backup of' q restore --replace --to /volume full.tar
+mv "$tree" "$M/former"
+mv "$M/volume" "$tree"
+expect 1 'lacks damaged files.*--force' q restore --replace --to /tree full.tar first.tar
+grep -x present "$tree/file"
+expect 7 "kept the older version" q restore -q --replace --force --to /tree full.tar first.tar
+cmp old "$tree/after/moved"
+expect 7 "" q restore -q --replace --to /tree full.tar first.tar second.tar third.tar
+diff -r "$M/former" "$tree"

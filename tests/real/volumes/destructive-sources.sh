@@ -60,6 +60,9 @@ mv "$M/first" "$M/db"
 gives dir/file:first replace first.tar
 gives dir/file:db replace db.tar
 refuses "a backup of '/aside'" replace aside.tar
+refuses 'this volume under another path.*--force' q volume rollback /db all
+gives dir/file:db q volume rollback /db all --force
+q volume rollback /aside all
 gives tables/orders:later replace old/db.tar old/later.tar
 
 say "a tar archive must not have the volume's own name in front"
@@ -200,6 +203,20 @@ for volume in /u/base /v; do expect 1 'omits its files; restore one that has the
 refute is_unfinished /w/base
 q restore -q --replace --force --to /u/base base.tar
 refute is_unfinished /u/base
+
+say "so does an exclusive one with --no-snapshots, but not a cache"
+q volume create /x/held --no-snapshots --exclusive
+q volume create /x/idle --no-snapshots --exclusive
+q volume create /x/cache --no-snapshots
+touch "$M"/x/{held,cache}/file
+q snapshot create caches
+q backup -q --snapshot caches --path /x caches.tar
+q backup -q --verify caches.tar
+q backup -q --path /x live.tar
+expect 7 "'held' is unfinished" q restore --to /y caches.tar
+q restore -q --to /z live.tar
+is_unfinished /y/held
+for volume in /y/idle /y/cache /z; do refute is_unfinished $volume; done
 
 say "directories keep their inodes, and get the attributes of the archive"
 q volume create /site
