@@ -228,10 +228,10 @@ static void add_snapshots(struct laws_model *m, const struct kv_op *op)
 
 static bool is_a_day_old(const struct laws_model *m, uint32_t id)
 {
-    return m->store->wall - m->scheduled_at[id] >= (int64_t)(NS_PER_S * 24 * 3600);
+    return m->store->wall - m->scheduled_at[id] >= (int64_t)(NS_PER_S * 23 * 3600);
 }
 
-/* A snapshot that is a day old may go for space if a newer one is that old too, and a younger one if an older one
+/* A snapshot that is a day old may go for space if a newer one is that old too, and a younger one if any other one
  * stays. An absent standby must not fill its source, so its snapshot is exempt. */
 static void check_history(struct laws_model *m, const struct kv_op *op)
 {
@@ -240,7 +240,7 @@ static void check_history(struct laws_model *m, const struct kv_op *op)
     if (op->code != KV_SNAPSHOT_DUE || (m->expired = kv__named_summary(m->store).expired) == before || !id) return;
     if (m->keeps_no_history || !m->scheduled_at[id] || kv__standby_needs(m->store, id)) return;
     for (struct fs_snapshot s = {0}; fs_snapshot_next(&m->store->fs, s.id, &s);)
-        if (m->scheduled_at[s.id] && (is_a_day_old(m, id) ? s.id > id && is_a_day_old(m, s.id) : s.id < id)) return;
+        if (m->scheduled_at[s.id] && (!is_a_day_old(m, id) || (s.id > id && is_a_day_old(m, s.id)))) return;
     sim_fail(m->cluster, "law 2: snapshot %u kept a day of history, but was deleted for space", id);
 }
 

@@ -453,7 +453,8 @@ static void test_what_was_never_closed_stays_open_and_costs_nothing(void **state
     assert_int_equal(fs_link(&source, &ctx, find(&source, "linked").ino, find(&source, "p").ino, slice_str("f"), NULL),
                      0);
     const uint32_t first = copy_of_small_tree();
-    save("g", OPEN);
+    drop("g");
+    make_file("g", OPEN);
     copy();
     make_file("new", PRIVATE);
     for (const char *const *path = (const char *[]){"g", "a/f", "a", "new", "linked", "p/f", "p", NULL}; *path; path++)
