@@ -12,13 +12,13 @@
 #include "admin/backup/replacing.h"
 #include "base/format.h"
 #include "kv/proto/compression.h"
+#include "kv/proto/last_day.h"
 #include "kv/proto/scan.h"
 #include "util/number.h"
 
 /* budget_df() holds back this fraction, four segments and the write-back credit. Segments have 16 MiB by default. */
 enum { HELD_FRACTION = 12, HELD_BYTES = 80 * MIB };
 enum { POLL_MS = 250, SETTLE_MS = 4000 };
-#define DAY_NS (UINT64_C(24) * 3600 * NS_PER_S)
 
 struct preflight {
     struct backup_job *job;
@@ -96,26 +96,26 @@ static int ask_free_space(struct preflight *p, uint64_t dir)
     return err ? backup_fail(p->job, err, "cannot read the cluster's free space: %s", err_text(err)) : 0;
 }
 
-/* Appends the u32 ids of the scheduled snapshots, without the one of kv/store/snapshots/last_day.h if `keeps_day`.
+/* Appends the u32 ids of the scheduled snapshots, without the one of kv/proto/last_day.h if `keeps_day`.
  * Returns what all snapshots retain. */
 static uint64_t list_expirable(struct backup_job *job, bool keeps_day, struct buf *ids)
 {
-    const int64_t yesterday = clock_wall(io_clock(job->loop)) - (int64_t)DAY_NS;
-    SCOPED_BUF page = {0};
+    struct kv_last_day day = {.wall = clock_wall(io_clock(job->loop))};
+    SCOPED_BUF page = {0}, all = {0};
     struct kv_snapshot_summary summary = {0};
-    struct fs_snapshot s = {0}, kept = {0};
+    struct fs_snapshot s = {0};
     for (unsigned count = KV_SNAPSHOT_PAGE; count == KV_SNAPSHOT_PAGE;) {
         if (backup__ask(job, &(struct kv_op){.code = KV_SNAPSHOT_LIST, .off = s.id}, NULL, &page)) break;
         struct reader in = reader_of(buf_slice(&page));
         if (!kv_snapshot_summary_decode(&in, &summary)) break;
         for (count = 0; kv_snapshot_next(&in, &s); count++) {
             if (s.kind == KV_SNAPSHOT_MANUAL) continue;
-            const bool is_kept = keeps_day && (!kept.id || s.time <= yesterday);
-            const uint32_t id = is_kept ? kept.id : s.id;
-            if (id) put_u32(ids, id);
-            if (is_kept) kept = s;
+            if (keeps_day) kv_last_day_consider(&day, &s, 0);
+            put_u32(&all, s.id);
         }
     }
+    for (size_t at = 0; at < all.n; at += sizeof s.id)
+        if (load_u32(all.p + at) != kv_last_day_id(&day)) put_u32(ids, load_u32(all.p + at));
     return summary.totals.retained;
 }
 

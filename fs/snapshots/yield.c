@@ -265,6 +265,23 @@ bool fs_yield_step(struct fs_yield *survey, const struct fs *fs)
 
 /* ---- choosing ---- */
 
+void fs_yield_shares(const struct fs_yield *survey, struct buf *out)
+{
+    struct omap_iter it;
+    uint64_t *changes = xcalloc(survey->count + 1, sizeof *changes), bytes = 0;
+    check(survey->cursor_bytes == 0);
+    for (omap_seek(&it, survey->spans, slice_of("", 1)); it.valid; omap_next(&it)) {
+        const struct span span = span_of(omap_iter_value(&it));
+        changes[span.first] += span.data.bytes;
+        changes[span.last + 1] -= span.data.bytes;
+    }
+    for (uint32_t at = 0; survey->members[at].id != OF_VOLUMES; at++) {
+        const struct fs_yield_share share = {survey->members[at].id, bytes += changes[at]};
+        buf_append(out, &share, sizeof share);
+    }
+    free(changes);
+}
+
 struct slot {
     bool gone;
     uint32_t open_from;       /* The members from this position up to this one may all be deleted. */

@@ -42,6 +42,14 @@ void fs_yield_free(struct fs_yield *survey);
 /* Examines a bounded number of rows. Returns true once the survey is complete. */
 bool fs_yield_step(struct fs_yield *survey, const struct fs *fs);
 
+/* The retained bytes that one snapshot shows, whether or not others show them too. */
+struct fs_yield_share {
+    uint32_t id;
+    uint64_t bytes;
+};
+/* Appends one for each snapshot of the cluster that a complete survey knows, oldest first. */
+void fs_yield_shares(const struct fs_yield *survey, struct buf *out);
+
 /* What a choice has to free. `is_met` must be false for nothing, and stay true as the data grows. */
 struct fs_yield_goal {
     bool (*is_met)(const void *ctx, struct fs_tally freed);

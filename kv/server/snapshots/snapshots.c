@@ -39,6 +39,7 @@ struct kv__expiry {
     uint64_t surveyed_at;
     uint64_t retained, swept_bytes, pinned; /* when it began */
     struct kv__expendable *expendable;
+    uint32_t spared;       /* the id of the day of history when in_the_way was filled */
     struct buf in_the_way; /* the u32 ids of the snapshots that would go but for the day of history, newest first */
     uint64_t refused_room, refused_until; /* what the last change that failed for them needed; how long that counts */
 };
@@ -66,7 +67,10 @@ static void note_sweep(struct kv_server *s)
     s->expiry->reclaim_until = clock_now(s->clock) + RECLAIM_NS;
 }
 
-static uint32_t last_day(const struct kv_server *s) { return kv__last_day_snapshot(s->store, clock_wall(s->clock)); }
+static uint32_t last_day(const struct kv_server *s)
+{
+    return kv__last_day_snapshot(s->store, clock_wall(s->clock), s->expiry->surveyed ? s->expiry->survey : NULL);
+}
 
 /* Returns true until all deletions have had their effect, whoever asked for them. */
 static bool awaits_deletion(struct kv_server *s, const struct fs_snapshot_totals *totals, uint64_t now)
@@ -74,7 +78,9 @@ static bool awaits_deletion(struct kv_server *s, const struct fs_snapshot_totals
     struct kv__expiry *e = s->expiry;
     struct fs_snapshot snapshot;
     bool exists = e->deleting && e->term == s->term && fs_snapshot_get(&s->store->fs, e->deleting, &snapshot);
-    if (exists && kv__named_expirable(s->store, &snapshot) && snapshot.id != last_day(s)) return true;
+    if (exists && kv__named_expirable(s->store, &snapshot) &&
+        snapshot.id != kv__last_day_guarded(s->store, clock_wall(s->clock)))
+        return true;
     e->deleting = 0;
     return (totals->sweeping && (totals->retained || unawaited_bytes(s))) || now < e->reclaim_until;
 }
@@ -176,7 +182,7 @@ static bool choose_among(const struct kv_server *s, const struct shortfall *lack
 /* Also notes whether only the day of history prevents a choice. */
 static bool choose(struct kv_server *s, const struct shortfall *lack, struct buf *ids)
 {
-    const uint32_t spared = last_day(s);
+    const uint32_t spared = s->expiry->spared = last_day(s);
     buf_clear(&s->expiry->in_the_way);
     if (choose_among(s, lack, spared, ids)) return true;
     if (spared) choose_among(s, lack, 0, &s->expiry->in_the_way);
@@ -279,7 +285,7 @@ void kv__snapshots_status(struct kv_server *s, struct buf *out)
     const struct slice ids = buf_slice(&s->expiry->in_the_way);
     struct fs_snapshot snapshot;
     struct buf names = {0};
-    if (!ids.n || !fs_snapshot_get(&s->store->fs, last_day(s), &snapshot)) return;
+    if (!ids.n || !fs_snapshot_get(&s->store->fs, s->expiry->spared, &snapshot)) return;
     STATUS_PRINT(out, last_day_snapshot, "%.*s", (int)snapshot.name.n, (const char *)snapshot.name.p);
     STATUS_PUT(out, last_day_ends,
                kv__last_day_ends(s->store, load_u32(ids.p), (uint64_t)clock_wall(s->clock) / NS_PER_S));

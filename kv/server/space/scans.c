@@ -98,7 +98,7 @@ static void put_item(void *ctx, const struct fs_du_item *item)
 static void start_emptying(const struct kv_server *s, struct scan *scan)
 {
     struct buf ids = {0};
-    const uint32_t kept = kv__last_day_snapshot(s->store, clock_wall(s->clock));
+    const uint32_t kept = kv__last_day_snapshot(s->store, clock_wall(s->clock), NULL);
     for (struct fs_snapshot snapshot = {0}; fs_snapshot_next(&s->store->fs, snapshot.id, &snapshot);)
         if (snapshot.id != kept && kv__named_expirable(s->store, &snapshot)) put_u32(&ids, snapshot.id);
     scan->dry_run = fs_dry_run_new(&s->store->fs, scan->map, buf_slice(&ids));

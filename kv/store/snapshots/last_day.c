@@ -8,9 +8,10 @@
 #define NEVER UINT64_MAX
 
 /* The first snapshot of a kind may be from the end of its slot. */
-static bool lasts_a_day(const struct kv_schedule *schedule, unsigned kind)
+static bool lasts_a_day(const struct kv__store *st, const struct kv_schedule *schedule, unsigned kind)
 {
-    return !schedule->keep[kind] || (schedule->keep[kind] - 1) * kv__period_of(schedule, kind) >= KV__DAY_S;
+    return !schedule->keep[kind] ||
+           (schedule->keep[kind] - 1) * kv__period_of(schedule, kind) >= kv__day_old_s(st->level);
 }
 
 /* Returns when the schedule will have taken `count` more snapshots of the kind. */
@@ -26,11 +27,11 @@ static uint64_t time_of_successor(const struct kv__store *st, const struct kv_sc
 {
     uint64_t taken = NEVER;
     for (unsigned kind = KV_SNAPSHOT_MANUAL + 1; kind < KV_SNAPSHOT_KINDS; kind++)
-        if (lasts_a_day(schedule, kind)) taken = min_u64(taken, time_of_next(schedule, kind, 1, now_s));
+        if (lasts_a_day(st, schedule, kind)) taken = min_u64(taken, time_of_next(schedule, kind, 1, now_s));
     for (struct fs_snapshot s = {.id = id}; fs_snapshot_next(&st->fs, s.id, &s);)
-        if (kv__is_history(st, &s) && lasts_a_day(schedule, s.kind))
+        if (kv__is_history(st, &s) && lasts_a_day(st, schedule, s.kind))
             taken = min_u64(taken, (uint64_t)s.time / NS_PER_S + 1);
-    return taken == NEVER ? NEVER : taken + KV__DAY_S;
+    return taken == NEVER ? NEVER : taken + kv__day_old_s(st->level);
 }
 
 uint64_t kv__last_day_ends(const struct kv__store *st, uint32_t newest, uint64_t now_s)

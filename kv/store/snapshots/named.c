@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "base/scoped.h"
 #include "fs/snapshots/omitted.h"
 #include "kv/proto/first_schedule.h"
 #include "kv/store/snapshots/holds.h"
@@ -334,19 +335,44 @@ bool kv__is_history(const struct kv__store *st, const struct fs_snapshot *s)
     return s->kind != KV_SNAPSHOT_MANUAL && s->kind < KV_SNAPSHOT_KINDS && !is_kept_only_for_standby(st, s);
 }
 
-/* The times decide, and not the ids, so a snapshot from a clock that was behind does not pass for yesterday's. */
-uint32_t kv__last_day_snapshot(const struct kv__store *st, int64_t wall)
+static uint32_t last_day_of_0_14(const struct kv__store *st, int64_t wall)
 {
     struct fs_snapshot old = {0};
     uint32_t first = 0;
-    if (kv__named_when_full(st) != KV_WHEN_FULL_KEEP_DAY) return 0;
     for (struct fs_snapshot s = {0}; fs_snapshot_next(&st->fs, s.id, &s);) {
         if (!kv__is_history(st, &s)) continue;
-        const bool is_old = wall > s.time && (uint64_t)wall - (uint64_t)s.time >= KV__DAY_S * NS_PER_S;
         if (!first) first = s.id;
-        if (is_old && (!old.id || s.time >= old.time)) old = s;
+        if (kv_has_age(&s, wall, kv__day_old_s(st->level)) && (!old.id || s.time >= old.time)) old = s;
     }
     return old.id ? old.id : first;
+}
+
+static struct kv_last_day choose_last_day(const struct kv__store *st, int64_t wall, const struct fs_yield *survey)
+{
+    SCOPED_BUF shares = {0};
+    struct kv_last_day day = {.wall = wall};
+    if (kv__named_when_full(st) != KV_WHEN_FULL_KEEP_DAY) return day;
+    if (st->level < LEVEL_0_15) return (struct kv_last_day){.old.id = last_day_of_0_14(st, wall)};
+    if (survey) fs_yield_shares(survey, &shares);
+    const struct fs_yield_share *share = (const struct fs_yield_share *)shares.p;
+    size_t at = 0, count = shares.n / sizeof *share;
+    for (struct fs_snapshot s = {0}; fs_snapshot_next(&st->fs, s.id, &s);) {
+        while (at < count && share[at].id < s.id) at++;
+        if (kv__is_history(st, &s))
+            kv_last_day_consider(&day, &s, at < count && share[at].id == s.id ? share[at].bytes : 0);
+    }
+    return day;
+}
+
+uint32_t kv__last_day_snapshot(const struct kv__store *st, int64_t wall, const struct fs_yield *survey)
+{
+    const struct kv_last_day day = choose_last_day(st, wall, survey);
+    return kv_last_day_id(&day);
+}
+
+uint32_t kv__last_day_guarded(const struct kv__store *st, int64_t wall)
+{
+    return choose_last_day(st, wall, NULL).old.id;
 }
 
 static void expire(struct kv__store *st, uint64_t id)
@@ -354,8 +380,7 @@ static void expire(struct kv__store *st, uint64_t id)
     struct schedule_row row = load_row(st->map);
     struct fs_snapshot snapshot;
     if (!fs_snapshot_get(&st->fs, id, &snapshot) || !kv__named_expirable(st, &snapshot)) return;
-    if (snapshot.id == kv__last_day_snapshot(st, st->wall))
-        return; /* An earlier entry may have deleted an older one. */
+    if (snapshot.id == kv__last_day_guarded(st, st->wall)) return; /* An earlier entry may have deleted an older one. */
     kv__named_delete(st, snapshot.id);
     row.expired++;
     row.expired_at = st->wall;

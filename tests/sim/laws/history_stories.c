@@ -142,6 +142,27 @@ static void history_yields_as_it_ages(uint64_t seed)
     story_end(w);
 }
 
+/* The oldest snapshot retains a few files, and the newest is the largest. Only the one between them has all originals.
+ */
+static void first_day_keeps_what_retains_most(uint64_t seed)
+{
+    enum { EARLY = 4, ADDED = 8 };
+    struct laws *w = begin(seed, layout_for(seed), (struct kv_schedule){.keep[KV_SNAPSHOT_HOURLY] = 24});
+    const uint64_t start = w->view.leader->clock.value;
+    for (unsigned i = 0; i < EARLY; i++) REQUIRE(w, replace_file(w, i) == 0);
+    story_write(w, ADDED * FILE_BYTES);
+    set_clocks(w, start + HOUR_S);
+    const uint32_t whole = w->model->store->fs.newest.id;
+    for (unsigned i = 0; i < EARLY + ADDED; i++) REQUIRE(w, replace_file(w, FILES + i) == 0);
+    story_write(w, FILE_BYTES);
+    set_clocks(w, start + 2 * HOUR_S);
+    overwrite_until_refused(w, EARLY);
+    REQUIRE(w, whole > 1 && exists(w, whole) && !exists(w, 1) && advises_deletion(w));
+    follow_advice(w);
+    story_write(w, 4 * FILE_BYTES);
+    story_end(w);
+}
+
 static void standby_costs_no_day_of_history(uint64_t seed)
 {
     struct laws *w = begin(seed, layout_for(seed), SCHEDULE_OF_INIT);
@@ -177,7 +198,11 @@ static void refused_reservation_shows_in_health(uint64_t seed)
 }
 
 const struct story history_stories[] = {
-    {STORY(overwriting_keeps_a_day_of_history)},  {STORY(restart_hides_no_day_of_history)},
-    {STORY(history_yields_as_it_ages)},           {STORY(standby_costs_no_day_of_history)},
-    {STORY(refused_reservation_shows_in_health)}, {0},
+    {STORY(overwriting_keeps_a_day_of_history)},
+    {STORY(restart_hides_no_day_of_history)},
+    {STORY(history_yields_as_it_ages)},
+    {STORY(standby_costs_no_day_of_history)},
+    {STORY(refused_reservation_shows_in_health)},
+    {STORY(first_day_keeps_what_retains_most)},
+    {0},
 };

@@ -72,7 +72,7 @@ static uint32_t run_schedule_at(uint64_t time_s)
 }
 
 static int choose(uint32_t action) { return apply(session, (struct kv_op){.code = KV_WHEN_FULL_SET, .mode = action}); }
-static uint32_t kept_at(uint64_t time_s) { return kv__last_day_snapshot(store, (int64_t)(time_s * NS_PER_S)); }
+static uint32_t kept_at(uint64_t time_s) { return kv__last_day_snapshot(store, (int64_t)(time_s * NS_PER_S), NULL); }
 
 static bool expires(uint32_t id)
 {
@@ -107,6 +107,48 @@ static void an_entry_cannot_expire_it(void **state)
     assert_false(expires(3));
     assert_true(expires(1));
     assert_int_equal(kv__named_summary(store).expired, 2);
+}
+
+static void put(const char *key)
+{
+    assert_int_equal(apply(session, (struct kv_op){.code = KV_PUT, .name = slice_str(key), .data = slice_str("x")}), 0);
+}
+
+static void the_empty_snapshots_of_a_new_cluster_keep_no_history(void **state)
+{
+    begin(LEVEL_0_15, HOURLY);
+    const uint32_t empty = run_schedule_at(MONDAY_S + HOUR_S);
+    put("first");
+    const uint32_t small = run_schedule_at(MONDAY_S + 5 * HOUR_S);
+    put("second");
+    const uint32_t large = run_schedule_at(MONDAY_S + 6 * HOUR_S);
+    run_schedule_at(MONDAY_S + 7 * HOUR_S);
+    assert_int_equal(kept_at(now_s), large);
+    assert_int_equal(kept_at(MONDAY_S + DAY_S + 2 * HOUR_S), large);
+    assert_true(expires(empty));
+    now_s = MONDAY_S + DAY_S + 4 * HOUR_S;
+    assert_false(expires(small));
+
+    /* A later empty one counts, or the space of a cluster that has been emptied would never return. */
+    for (const char *const *key = (const char *[]){"first", "second", NULL}; *key; key++)
+        assert_int_equal(apply(session, (struct kv_op){.code = KV_DELETE, .name = slice_str(*key)}), 0);
+    const uint32_t emptied = run_schedule_at(now_s);
+    assert_int_equal(store->fs.newest.bytes, 0);
+    assert_int_equal(kept_at(now_s + DAY_S), emptied);
+}
+
+static void the_schedule_of_init_keeps_a_snapshot_of_23_to_25_hours(void **state)
+{
+    struct fs_snapshot kept;
+    begin(LEVEL_0_15,
+          (struct kv_schedule){.keep = {[KV_SNAPSHOT_HOURLY] = 24, [KV_SNAPSHOT_DAILY] = 7, [KV_SNAPSHOT_WEEKLY] = 4}});
+    put("file");
+    for (; now_s < MONDAY_S + 4 * DAY_S; now_s += 600) {
+        if (kv__named_due(store, now_s)) run_schedule_at(now_s);
+        assert_true(fs_snapshot_get(&store->fs, kept_at(now_s), &kept));
+        if (now_s >= MONDAY_S + DAY_S)
+            assert_in_range(now_s - (uint64_t)kept.time / NS_PER_S, 23 * HOUR_S, 25 * HOUR_S);
+    }
 }
 
 static void an_upgrade_gives_a_stored_schedule_the_new_default(void **state)
@@ -146,9 +188,10 @@ static void the_announced_time_is_kept(void **state)
         {.keep[KV_SNAPSHOT_DAILY] = 1},
         {.keep[KV_SNAPSHOT_WEEKLY] = 2},
         {.every_s = 600, .keep[KV_SNAPSHOT_EVERY] = 3}};
-    for (size_t i = 0; i < sizeof schedules / sizeof *schedules; i++) {
+    for (size_t i = 0; i < 2 * (sizeof schedules / sizeof *schedules); i++) {
         if (i) end(state);
-        begin(LEVEL_0_14, schedules[i]);
+        begin(i % 2 ? LEVEL_0_15 : LEVEL_0_14, schedules[i / 2]);
+        put("file");
         const uint32_t newest = run_schedule_at(MONDAY_S + 60);
         const uint64_t ends = kv__last_day_ends(store, newest, now_s);
         while (kept_at(now_s) <= newest && now_s < MONDAY_S + 10 * DAY_S)
@@ -164,6 +207,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(the_newest_that_is_a_day_old_or_else_the_oldest, end),
         cmocka_unit_test_teardown(an_entry_cannot_expire_it, end),
+        cmocka_unit_test_teardown(the_empty_snapshots_of_a_new_cluster_keep_no_history, end),
+        cmocka_unit_test_teardown(the_schedule_of_init_keeps_a_snapshot_of_23_to_25_hours, end),
         cmocka_unit_test_teardown(an_upgrade_gives_a_stored_schedule_the_new_default, end),
         cmocka_unit_test_teardown(an_upgrade_leaves_keep_as_it_is, end),
         cmocka_unit_test_teardown(the_announced_time_is_kept, end)};
