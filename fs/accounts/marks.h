@@ -16,5 +16,9 @@
 #define FS_CLONE_XATTR    "trusted.quorumfs.clone"
 /* Until a clone is whole, its name has this prefix. See admin/backup/undelete/clone.c. */
 #define FS_CLONE_PREFIX ".unfinished-clone."
+/* The same for a tree that `undelete` is building. See admin/backup/undelete/draft.h. */
+#define FS_DRAFT_PREFIX ".unfinished-undelete."
+/* The mode of a directory that awaits its attributes. No program has a use for the sticky bit on a private one. */
+#define FS_DRAFT_MODE (S_ISVTX | S_IRWXU)
 
 #endif

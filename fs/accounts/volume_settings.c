@@ -66,9 +66,9 @@ void fs__volume_settings_save(struct fs *fs, uint64_t id)
     struct fs_volume_settings settings;
     struct buf value = {0};
     struct key k;
-    if (fs->level < LEVEL_0_13 || !fs->newest.id || id >= fs->newest.next_ino || !get_present(fs, id, &settings))
-        return;
+    const struct fs_snapshot *newest = fs->level >= LEVEL_0_15 ? &fs->last : &fs->newest; /* It may be the volume's. */
+    if (fs->level < LEVEL_0_13 || !newest->id || id >= newest->next_ino || !get_present(fs, id, &settings)) return;
     fs_volume_settings_encode(&settings, &value);
-    fs__saved_add(fs->map, fs__key_id(&k, ROW_VOLUME, id), fs->newest.id, buf_slice(&value));
+    fs__saved_add(fs->map, fs__key_id(&k, ROW_VOLUME, id), newest->id, buf_slice(&value));
     buf_free(&value);
 }

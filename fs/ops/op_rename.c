@@ -8,7 +8,7 @@
 #include "fs/accounts/quota.h"
 #include "fs/session.h"
 #include "fs/keys/stamp.h"
-#include "fs/snapshots/last_rights.h"
+#include "fs/snapshots/heirs.h"
 
 struct move {
     struct inode dirs[2], *from, *to;
@@ -141,6 +141,8 @@ static int apply_move(struct move *m, struct fs *fs, const struct fs_ctx *ctx, b
             fs__unname_free(&u);
             return err;
         }
+        if (S_ISREG(m->source.a.mode) && S_ISREG(m->target.a.mode) && m->target.a.nlink == 1)
+            fs__heirs_pass(fs, m->target.a.ino, m->source.a.ino);
         fs__last_rights_keep(fs, (struct fs_departure){m->to->a.ino, m->to_name, m->target.a.ino, 0});
         fs__dir_lose(m->to, &m->target);
         fs__unname_apply(&u, fs, ctx, held);

@@ -1,8 +1,10 @@
 /* last_rights.c - see last_rights.h. */
 #include "fs/snapshots/last_rights.h"
 
+#include "base/scoped.h"
 #include "fs/dirent.h"
 #include "fs/snapshots/delta.h"
+#include "fs/snapshots/heirs.h"
 #include "fs/snapshots/hidden.h"
 #include "fs/snapshots/history.h"
 
@@ -65,15 +67,24 @@ static unsigned count_equal(struct reader in, const struct fs_last_rights *right
     return count;
 }
 
+void fs__last_rights_put(struct fs *fs, uint64_t id, struct slice name, struct slice records)
+{
+    struct key k;
+    struct saved_key saved;
+    struct saved_row row;
+    const struct slice key = fs__key_name(&k, ROW_NAME, id, name);
+    if (find_row(fs, id, name, &row)) omap_del(fs->map, fs__saved_key(&saved, key, row.id));
+    if (records.n) fs__saved_add(fs->map, key, fs->last.id, records);
+    fs->freed++;
+}
+
 /* Replaces the record of an inode, or an equal record of an entry. The record of a directory also leads to the
  * namesakes in it, so it gives way only when there are too many. */
 static void store(struct fs *fs, uint64_t id, struct slice name, struct fs_last_rights rights)
 {
-    struct key k;
-    struct saved_key saved;
     struct saved_row row = {.value = slice_str("")};
     struct fs_last_rights other;
-    struct buf value = {0};
+    SCOPED_BUF value = {0};
     check(fs->level >= LEVEL_0_14 && fs->last.id);
     const bool exists = find_row(fs, id, name, &row);
     if (exists && row.value.n >= ROW_BYTES_MAX)
@@ -92,11 +103,7 @@ static void store(struct fs *fs, uint64_t id, struct slice name, struct fs_last_
         if (is_equal && !is_directory && other.attr.ino != rights.attr.ino) rights.attr.ino = 0;
     }
     fs__last_rights_encode(&rights, &value);
-    const struct slice key = fs__key_name(&k, ROW_NAME, id, name);
-    if (exists) omap_del(fs->map, fs__saved_key(&saved, key, row.id));
-    fs__saved_add(fs->map, key, fs->last.id, buf_slice(&value));
-    fs->freed++;
-    buf_free(&value);
+    fs__last_rights_put(fs, id, name, buf_slice(&value));
 }
 
 /* ---- what the snapshots have ---- */
@@ -321,9 +328,11 @@ static void keep_for_namesakes(const struct keeper *k, const struct fs_departure
 static void keep_for_itself(const struct keeper *k, const struct fs_departure *d, struct fs_last_rights rights)
 {
     struct fs_last_rights earlier;
-    const bool is_moved = has_moved(k->fs, d), exists = fs__last_rights_of(k->fs, d->ino, &earlier);
+    const uint64_t inherited = fs__heirs_oldest(k->fs, &rights.attr);
+    const bool is_moved = inherited != UINT64_MAX || has_moved(k->fs, d);
+    const bool exists = fs__last_rights_of(k->fs, d->ino, &earlier);
     if (!is_moved && !exists && !differs_from_past(k->fs, d->ino, &rights)) return;
-    rights.oldest = exists ? min_u64(earlier.oldest, d->ino) : d->ino;
+    rights.oldest = min_u64(inherited, exists ? min_u64(earlier.oldest, d->ino) : d->ino);
     rights.dir = is_moved || S_ISDIR(rights.attr.mode) ? d->dir : 0;
     store_with_directories(k, d->ino, ITSELF, rights);
 }
@@ -342,15 +351,15 @@ static void keep(const struct keeper *k, struct fs_departure d)
     buf_free(&acl);
 }
 
-static bool keeps_rights(const struct fs *fs, uint64_t dir)
+bool fs__last_rights_are_kept(const struct fs *fs, uint64_t ino)
 {
-    return fs->level >= LEVEL_0_14 && fs->last.id && !fs__volume_excluded(fs->map, fs_volume_of(fs, dir));
+    return fs->level >= LEVEL_0_14 && fs->last.id && !fs__volume_excluded(fs->map, fs_volume_of(fs, ino));
 }
 
 /* A directory goes after its entries, and then gives its own parent a record. */
 void fs__last_rights_keep(struct fs *fs, struct fs_departure departure)
 {
-    if (keeps_rights(fs, departure.dir)) keep(&(struct keeper){fs, fs, UINT32_MAX, 1}, departure);
+    if (fs__last_rights_are_kept(fs, departure.dir)) keep(&(struct keeper){fs, fs, UINT32_MAX, 1}, departure);
 }
 
 /* The source compares only with its own snapshots, and the standby may have older ones. An import removes directories
@@ -359,7 +368,7 @@ void fs__last_rights_keep_imported(struct fs *fs, uint32_t base, struct fs_depar
 {
     struct fs_snapshot snapshot;
     struct fs_view view;
-    if (!keeps_rights(fs, departure.dir) || !fs_snapshot_get(fs, base, &snapshot)) return;
+    if (!fs__last_rights_are_kept(fs, departure.dir) || !fs_snapshot_get(fs, base, &snapshot)) return;
     fs_view_open(&view, fs, &snapshot, NULL);
     const struct fs past = {.map = view.map, .extended = true, .view = true};
     keep(&(struct keeper){fs, &past, base, DEPTH_MAX}, departure);
@@ -391,16 +400,19 @@ void fs__last_rights_recall(struct fs *fs, const struct saved_row *row)
 
 /* ---- standbys ---- */
 
-static void send_row(const struct saved_row *row, struct fs_record record, uint64_t since, struct buf *records)
+static void send_row(const struct fs *fs, const struct fs_delta *delta, struct fs_record record, struct buf *records)
 {
     struct fs_last_rights rights;
-    struct buf value = {0};
-    for (struct reader in = reader_of(row->value); fs__last_rights_next(&in, &rights); buf_clear(&value)) {
+    SCOPED_BUF value = {0};
+    for (struct reader in = reader_of(record.value); fs__last_rights_next(&in, &rights); buf_clear(&value)) {
+        if (rights.snapshot < delta->from) continue;
+        if (fs__heirs_have_record(record.name, &rights) &&
+            !fs__heirs_export(fs, record.ino, (uint32_t)delta->to, &rights))
+            continue;
         fs__last_rights_encode(&rights, &value);
         record.value = buf_slice(&value);
-        if (rights.snapshot >= since) fs_record_encode(&record, records);
+        fs_record_encode(&record, records);
     }
-    buf_free(&value);
 }
 
 void fs__last_rights_page(const struct fs *fs, struct fs_delta *delta, struct buf *records)
@@ -414,11 +426,13 @@ void fs__last_rights_page(const struct fs *fs, struct fs_delta *delta, struct bu
         fs__key_name(&k, ROW_NAME, delta->at.ino, slice_of(delta->at.name, delta->at.name_bytes));
     omap_seek(&it, fs->map, fs__saved_key(&start, first, 0));
     for (unsigned rows = 0; fs__saved_row(&it, &row) && row.key.p[0] == ROW_NAME; omap_next(&it), rows++) {
-        const struct fs_record record = {
-            .kind = FS_RECORD_LAST_RIGHTS, .ino = fs__key_get_id(row.key), .name = fs__key_tail(row.key)};
+        const struct fs_record record = {.kind = FS_RECORD_LAST_RIGHTS,
+                                         .ino = fs__key_get_id(row.key),
+                                         .name = fs__key_tail(row.key),
+                                         .value = row.value};
         delta->at = fs_record_position(&record);
         if (rows == PAGE_ROWS || records->n - before >= PAGE_BYTES) return;
-        if (record.ino < FS_DELTA_INO_END) send_row(&row, record, delta->from, records);
+        if (record.ino < FS_DELTA_INO_END) send_row(fs, delta, record, records);
     }
     delta->at = FS_POSITION_END;
 }
@@ -429,6 +443,11 @@ int fs__last_rights_import(struct fs *fs, const struct fs_record *record)
     struct reader in = reader_of(record->value);
     if (fs->level < LEVEL_0_14 || fs__name_check(record->name)) return -EINVAL;
     if (!fs__last_rights_next(&in, &rights) || !reader_done(&in) || rights.acl.n > FS_ACL_BYTES_MAX) return -EINVAL;
+    if (fs->level >= LEVEL_0_15 && fs__heirs_have_record(record->name, &rights)) {
+        fs__heirs_import(fs, record->ino, &rights);
+        return 0;
+    }
+    if (fs__is_dot(record->name)) rights.oldest = min_u64(rights.oldest, fs__heirs_oldest(fs, &rights.attr));
     const uint64_t own = oldest_namesake(fs, (struct bearers){.dir = record->ino, .name = record->name}, &rights);
     rights.oldest = min_u64(rights.oldest, own);
     rights.snapshot = fs->last.id;

@@ -2,8 +2,8 @@
  *
  * Present permissions also close the snapshots (withdrawn.h). These records stand in for them once the inode is gone,
  * or has left a name that a snapshot has for another inode. A record is kept only if the inode's permissions or its
- * directory differ from those in a snapshot, or if it is a renamed directory. It goes with the last snapshot that it
- * can apply to.
+ * directory differ from those in a snapshot, or if it is a renamed directory or an heir. It goes with the last snapshot
+ * that it can apply to.
  *
  * The records are saved rows (history.h) of a kind that no view shows. Each key has one row, with the id of the newest
  * snapshot at its last change.
@@ -11,6 +11,7 @@
  *   key                value
  *   b | ino | "."      the record of that inode; a directory that another record names has one in advance
  *   b | dir | ".."     for a renamed directory, a record for each one whose path it has had, which is in its `dir`
+ *   b | ino | "+"      see heirs.h
  *   b | dir | name     the records of the inodes that have left this entry, or an entry with the same path
  *
  * A record is u32 snapshot; u64 oldest, dir, ino; u32 mode, uid, gid; and the text16 access ACL. */
@@ -42,6 +43,10 @@ struct slice fs__acl_of(const struct fs *fs, const struct fs_attr *inode);
 
 /* ---- keeping ---- */
 
+/* Returns whether a snapshot can have something of this inode's volume. */
+bool fs__last_rights_are_kept(const struct fs *fs, uint64_t ino);
+/* Replaces the records of a key. Without any, it removes the row. */
+void fs__last_rights_put(struct fs *fs, uint64_t id, struct slice name, struct slice records);
 /* Call this before anything changes. */
 void fs__last_rights_keep(struct fs *fs, struct fs_departure departure);
 /* The same for an import that starts from the snapshot `base`, and may have changed the inode already. */

@@ -7,7 +7,8 @@
 
 #include "fs/access.h"
 #include "fs/accounts/account.h"
-#include "fs/snapshots/last_rights.h"
+#include "fs/accounts/marks.h"
+#include "fs/snapshots/heirs.h"
 
 enum { STEPS_MAX = 8 * FS_KEY_MAX, RENAMED_MAX = 16 };
 
@@ -23,6 +24,16 @@ struct judge {
     unsigned names;    /* of the snapshot's inode that have been considered */
     bool is_named;     /* One of them was right. */
     bool is_open;
+    struct narrower *narrower; /* If this is set, it gets each inode that would be judged, and all are open. */
+};
+
+struct narrower {
+    struct fs_narrowing *result;
+    struct fs_attr inode;           /* of the snapshot */
+    struct slice levels;            /* of its path */
+    bool is_at_inode;               /* The last level is being judged. */
+    struct fs_last_rights above;    /* the directory of the snapshot at a higher level */
+    struct fs_last_rights occupant; /* the other directory that has its path now, or zeros */
 };
 
 /* An inode of the snapshot, and its name in the one above. */
@@ -100,11 +111,47 @@ static bool shuts_out_named(const struct judge *j, const struct fs_last_rights *
     return shuts_out;
 }
 
+static bool is_on_path(const struct narrower *n, uint64_t dir)
+{
+    for (size_t at = 0; at < n->levels.n; at += sizeof(struct level))
+        if (((const struct level *)(n->levels.p + at))->ino == dir) return true;
+    return dir == FS_ROOT_INO;
+}
+
+/* Returns whether somebody can search the directory `dir`, but not `other`. */
+static bool admits_more(const struct fs_last_rights *dir, const struct fs_rights *other)
+{
+    struct fs_rights searching = fs_rights_of(&dir->attr, dir->acl);
+    searching.mode &= S_IXGRP | S_IXOTH;
+    return fs_rights_limit(&searching, other);
+}
+
+/* A directory above the inode that has been closed protects the copy itself, unless a more open one has taken its path.
+ * The other names of a file say nothing about this one, and neither does the unfinished copy of a directory. */
+static void narrow(struct narrower *n, const struct fs_last_rights *heir, const struct fs_attr *old)
+{
+    struct fs_rights *rights = &n->result->rights;
+    if ((!n->is_at_inode && !n->occupant.attr.ino) || (!old && is_on_path(n, heir->attr.ino))) return;
+    if (old && heir->attr.ino != old->ino && (heir->attr.mode & ~(uint32_t)S_ISGID) == (S_IFDIR | FS_DRAFT_MODE))
+        return;
+    const struct fs_rights last = fs_rights_of(&heir->attr, heir->acl);
+    if (!n->is_at_inode) {
+        if (admits_more(&n->above, &last) && admits_more(&n->occupant, &last)) fs_rights_confine(rights, &last);
+    } else if (!old) {
+        if (S_ISDIR(n->inode.mode) || n->inode.nlink == 1) fs_rights_confine(rights, &last);
+    } else if (heir->attr.ino == old->ino || last.uid == rights->uid) {
+        fs_rights_succeed(rights, &last);
+    } else {
+        fs_rights_limit(rights, &last);
+    }
+}
+
 /* `old` is what the inode stands for in the snapshot, or NULL. */
 static bool permits(struct judge *j, const struct fs_last_rights *heir, const struct fs_attr *old, unsigned rights)
 {
     struct slice accounts = j->access->process;
-    if (j->access->visit || is_user(j, heir->attr.uid) || is_unchanged(j, heir, old)) return true;
+    if (j->narrower) narrow(j->narrower, heir, old);
+    if (j->narrower || j->access->visit || is_user(j, heir->attr.uid) || is_unchanged(j, heir, old)) return true;
     if (fs_grants(&heir->attr, heir->acl, fs_process_of(&accounts), rights) && !shuts_out_named(j, heir, old, rights))
         return true;
     j->obstacle = fs_user(heir->attr.uid);
@@ -184,6 +231,21 @@ static bool judge_former_namesakes(struct judge *j, const struct fs_attr *old, s
     return true;
 }
 
+/* Judges the file that has replaced `old` by rename. */
+static bool judge_successor(struct judge *j, const struct fs_attr *old, unsigned rights, struct heirs parents)
+{
+    struct fs_last_rights heir;
+    const struct fs_heirs line = fs__heirs_of(j->fs, old->ino);
+    const uint64_t candidates[] = {line.newest, j->access->latest ? line.earlier : 0};
+    for (unsigned i = 0; i < 2 && candidates[i] && candidates[i] != old->ino; i++) {
+        if (find_present(j, candidates[i], &heir))
+            return permits(j, &heir, old, rights) && can_be_reached(j, candidates[i], parents);
+        if (fs__last_rights_of(j->fs, candidates[i], &heir))
+            return permits(j, &heir, old, rights) && can_be_entered(j, heir.dir, parents);
+    }
+    return true;
+}
+
 /* Advances `heirs` from the directory above to the inode `ino` of the snapshot. The top has an empty name. */
 static bool judge_level(struct judge *j, uint64_t ino, struct slice name, struct heirs *heirs)
 {
@@ -196,15 +258,23 @@ static bool judge_level(struct judge *j, uint64_t ino, struct slice name, struct
     struct fs_last_rights heir;
     *heirs = (struct heirs){.same = ino, .has_left_path = parents.has_left_path || !has_stayed};
     if (fs_getattr(j->past, ino, &old)) return true;
+    if (j->narrower) {
+        j->narrower->is_at_inode = ino == j->access->ino;
+        j->narrower->above = (struct fs_last_rights){.attr = old, .acl = fs__acl_of(j->past, &old)};
+        j->narrower->occupant = (struct fs_last_rights){0};
+        j->narrower->result->has_left_path = heirs->has_left_path;
+    }
     for (unsigned i = 0; i < 2 && !j->is_owner; i++) {
         if (namesakes[i] == ino || !find_present(j, namesakes[i], &heir) || (heir.attr.mode ^ old.mode) & S_IFMT)
             continue;
         if (!permits(j, &heir, &old, rights)) return false;
         heirs->namesake = heir.attr.ino;
+        if (j->narrower) j->narrower->occupant = heir;
     }
     const bool only_itself = j->is_owner || has_stayed;
     if (!j->is_owner && heirs->has_left_path && !judge_former_namesakes(j, &old, name, rights, parents, heirs))
         return false;
+    if (!j->is_owner && S_ISREG(old.mode) && !judge_successor(j, &old, rights, parents)) return false;
     if (find_present(j, ino, &heir))
         return permits(j, &heir, &old, rights) && (only_itself || can_be_reached(j, ino, parents));
     if (!fs__last_rights_of(j->fs, ino, &heir)) return true;
@@ -253,6 +323,7 @@ static bool judge_path(struct judge *j, const struct path *p)
 {
     struct heirs heirs = {0};
     struct level level;
+    if (j->narrower) j->narrower->levels = buf_slice(&p->levels);
     /* A further name of a file can lie outside the mount's directory. */
     if (p->above != j->top) heirs.same = FS_ROOT_INO;
     bool is_open = p->above != j->top || judge_level(j, j->top, (struct slice){0}, &heirs);
@@ -290,30 +361,58 @@ static bool try_old_entry(void *judge, struct slice name, const struct fs_attr *
     return false;
 }
 
+static int judge_inode(struct judge *j)
+{
+    const struct fs_old_access *access = j->access;
+    const struct fs *fs = j->fs, *past = j->past;
+    struct reader entries = reader_of(access->entries);
+    struct fs_attr inode;
+    if (fs_follow_directory(fs, past, access->root, &inode)) j->top = inode.ino;
+    int err = fs_getattr(past, access->ino, &inode);
+    if (err) return err;
+    j->trusts_past = S_ISDIR(inode.mode) || inode.nlink == 1;
+    j->is_owner = is_user(j, inode.uid);
+    if (access->ino == j->top) {
+        j->is_named = true;
+        j->is_open = judge_level(j, j->top, (struct slice){0}, &(struct heirs){0});
+    } else {
+        const uint64_t dir = get_u64(&entries);
+        const bool wants_more = try_old_name(j, dir, get_slice16(&entries));
+        if (wants_more && !(j->is_named && j->trusts_past)) fs_names(fs, access->ino, try_old_name, j);
+    }
+    if (!j->is_named && S_ISDIR(inode.mode))
+        fs_entries(past, parent_of(past, access->ino), (struct slice){0}, try_old_entry, j);
+    if (!j->is_named) return -ESTALE;
+    check(j->is_open || j->obstacle);
+    return 0;
+}
+
 int fs_find_withdrawal(const struct fs *fs, const struct fs *past, const struct fs_old_access *access,
                        uint64_t *obstacle)
 {
     struct judge j = {
         .now = access->latest ? access->latest : fs, .past = past, .fs = fs, .access = access, .top = access->root};
-    struct reader entries = reader_of(access->entries);
-    struct fs_attr inode;
-    if (fs_follow_directory(fs, past, access->root, &inode)) j.top = inode.ino;
-    int err = fs_getattr(past, access->ino, &inode);
+    const int err = judge_inode(&j);
+    if (!err) *obstacle = j.is_open ? 0 : j.obstacle;
+    return err;
+}
+
+int fs_narrow(const struct fs *fs, const struct fs *past, const struct fs_old_access *access, struct fs_narrowing *out)
+{
+    struct narrower n = {.result = out};
+    const struct fs_old_access anybody = {
+        .ino = access->ino, .snapshot = access->snapshot, .root = FS_ROOT_INO, .entries = access->entries};
+    struct judge j = {.now = fs, .past = past, .fs = fs, .access = &anybody, .top = FS_ROOT_INO, .narrower = &n};
+    int err = fs_getattr(past, access->ino, &n.inode);
     if (err) return err;
-    j.trusts_past = S_ISDIR(inode.mode) || inode.nlink == 1;
-    j.is_owner = is_user(&j, inode.uid);
-    if (access->ino == j.top) {
-        j.is_named = true;
-        j.is_open = judge_level(&j, j.top, (struct slice){0}, &(struct heirs){0});
-    } else {
-        const uint64_t dir = get_u64(&entries);
-        const bool wants_more = try_old_name(&j, dir, get_slice16(&entries));
-        if (wants_more && !(j.is_named && j.trusts_past)) fs_names(fs, access->ino, try_old_name, &j);
+    const struct fs_rights old = fs_rights_of(&n.inode, fs__acl_of(past, &n.inode));
+    *out = (struct fs_narrowing){.rights = old};
+    if (!S_ISLNK(old.mode)) err = judge_inode(&j);
+    if (j.obstacle) { /* The search has taken too long. */
+        fs_rights_limit(&out->rights, &(struct fs_rights){0});
+        out->has_left_path = true;
     }
-    if (!j.is_named && S_ISDIR(inode.mode))
-        fs_entries(past, parent_of(past, access->ino), (struct slice){0}, try_old_entry, &j);
-    if (!j.is_named) return -ESTALE;
-    check(j.is_open || j.obstacle);
-    *obstacle = j.is_open ? 0 : j.obstacle;
-    return 0;
+    out->differs = memcmp(&out->rights, &old, sizeof old) != 0;
+    out->steps = j.steps + 1;
+    return err;
 }

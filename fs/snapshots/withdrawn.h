@@ -4,7 +4,8 @@
  * permissions of its moment, which the kernel checks, an inode of a snapshot therefore needs the present ones of:
  *
  *  - the same inode, and the directories that lead to it now;
- *  - the inode of the same type that has taken its name, as after an editor has saved the file.
+ *  - the inode of the same type that has taken its name, as after an editor has saved the file;
+ *  - the file that has replaced it by rename, wherever the two have moved (heirs.h).
  *
  * The directories above it in the snapshot need the right to search in the same way. An inode that is gone, or
  * that has lost the name again, counts with its last permissions (last_rights.h).
@@ -14,7 +15,7 @@
 #ifndef QFS_FS_WITHDRAWN_H
 #define QFS_FS_WITHDRAWN_H
 
-#include "fs/fs.h"
+#include "fs/snapshots/narrowed.h"
 
 #define FS_WITHDRAWN_NAMES 16U /* One of the first so many names of a file must be open. */
 /* No user has this id. A process with it also stands for each user and group that the last ACL of the inode names. */
@@ -41,5 +42,16 @@ struct fs_old_access {
  * the caller does not know it. */
 int fs_find_withdrawal(const struct fs *fs, const struct fs *past, const struct fs_old_access *access,
                        uint64_t *obstacle);
+
+/* The permissions with which a copy at the inode's path gives nobody an access that has been withdrawn. They assume
+ * that the missing directories above it are restored in the same way. */
+struct fs_narrowing {
+    struct fs_rights rights;
+    bool differs;       /* from the permissions in the snapshot */
+    bool has_left_path; /* Otherwise the inode is still there, and needs no such copy. */
+    unsigned steps;     /* a measure of the work */
+};
+/* It uses only the inode, the snapshot and the entries of `access`, and fails like fs_find_withdrawal(). */
+int fs_narrow(const struct fs *fs, const struct fs *past, const struct fs_old_access *access, struct fs_narrowing *out);
 
 #endif

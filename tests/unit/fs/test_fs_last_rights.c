@@ -10,6 +10,7 @@
 #include <linux/posix_acl.h>
 #include <linux/posix_acl_xattr.h>
 
+#include "fs/access.h"
 #include "fs/accounts/account.h"
 #include "fs/accounts/volume.h"
 #include "fs/dirent.h"
@@ -526,6 +527,222 @@ static void test_the_previous_level_keeps_nothing(void **state)
     assert_int_equal(rows_of(&source), 0);
 }
 
+/* ---- heirs ---- */
+
+static void test_a_file_that_is_renamed_and_saved_in_any_order_can_be_closed(void **state)
+{
+    make_file("h", OPEN);
+    const uint32_t first = copy_of_small_tree();
+    move("g", "final");
+    save("final", OPEN);
+    save("h", OPEN);
+    move("h", "a/h");
+    const uint32_t second = copy();
+    save("final", OPEN);
+    save("final", OPEN);
+    move("final", "a/last");
+    EXPECT_OPEN(first, "g");
+    EXPECT_OPEN(first, "h");
+    set_mode("a/last", PRIVATE);
+    make_dir("p", PRIVATE);
+    move("a/h", "p/h");
+    EXPECT_CLOSED(first, "g");
+    EXPECT_CLOSED(second, "final");
+    EXPECT_CLOSED(first, "h");
+    set_mode("a/last", OPEN);
+    EXPECT_OPEN(first, "g");
+    set_mode("a/last", PRIVATE);
+    drop("a/last");
+    drop("p/h");
+    drop("p");
+    EXPECT_CLOSED(first, "g");
+    EXPECT_CLOSED(first, "h");
+    EXPECT_OPEN(first, "a/f");
+}
+
+static void test_two_lines_of_versions_join(void **state)
+{
+    const uint32_t first = copy_of_small_tree();
+    save("g", OPEN);
+    save("a/f", OPEN);
+    move("g", "x");
+    move("a/f", "y");
+    copy();
+    move("x", "y");
+    save("y", OPEN);
+    EXPECT_OPEN(first, "g");
+    set_mode("y", PRIVATE);
+    EXPECT_CLOSED(first, "g");
+    EXPECT_CLOSED(first, "a/f");
+}
+
+static void test_many_saves_keep_few_rows_and_close_a_snapshot_that_the_source_lacks(void **state)
+{
+    const uint32_t first = copy_of_small_tree();
+    move("g", "final");
+    for (unsigned round = 0; round < 200; round++) {
+        const uint32_t previous = origin;
+        for (unsigned i = 0; i < 3; i++) save("final", OPEN);
+        copy();
+        forget(&source, previous);
+        if (previous != first) forget(&standby, previous);
+        assert_true(rows_of(&source) <= 4 && rows_of(&standby) <= 6);
+    }
+    EXPECT_OPEN(first, "g");
+    save("final", PRIVATE);
+    drop("final");
+    EXPECT_CLOSED(first, "g");
+}
+
+static void test_a_standby_uses_the_heir_of_its_latest_copy(void **state)
+{
+    struct fs_view view;
+    const uint32_t first = copy_of_small_tree();
+    move("g", "final");
+    save("final", PRIVATE);
+    const uint32_t base = copy();
+    save("final", PRIVATE);
+    const uint32_t target = take(&source);
+    save("final", PRIVATE);
+    transfer((struct fs_delta){.from = base, .to = target, .style = FS_DELTA_LAST_RIGHTS}, base);
+    assert_true(fs_delta_view_open(&view, &standby, base, false));
+    latest = &(struct fs){.map = view.map, .extended = true, .view = true};
+    assert_int_equal(verdict(&standby, first, STRANGER, "g"), 0);
+    latest = NULL;
+    fs_view_close(&view);
+    transfer((struct fs_delta){.from = base, .to = target}, base);
+    fs_import_finish(&standby, source.last.next_ino);
+    assert_int_equal(verdict(&standby, first, STRANGER, "g"), 0);
+}
+
+static void test_a_rename_at_the_previous_level_makes_no_heir(void **state)
+{
+    copy_of_small_tree();
+    source.level = LEVEL_0_14;
+    save("g", OPEN);
+    assert_int_equal(rows_of(&source), 0);
+}
+
+/* ---- narrowed permissions ---- */
+
+static struct fs_rights narrowed(uint32_t snapshot, const char *path)
+{
+    struct fs_view view;
+    struct buf entries = {0};
+    struct fs_narrowing result;
+    assert_true(fs_delta_view_open(&view, &source, snapshot, false));
+    const struct fs past = {.map = view.map, .extended = true, .view = true};
+    const struct place at = find(&past, path);
+    put_u64(&entries, at.dir);
+    put_slice16(&entries, at.name);
+    const struct fs_old_access access = {.ino = at.ino, .snapshot = snapshot, .entries = buf_slice(&entries)};
+    assert_int_equal(fs_narrow(&source, &past, &access, &result), 0);
+    fs_view_close(&view);
+    buf_free(&entries);
+    return result.rights;
+}
+
+#define EXPECT_MODE(snapshot, path, expected) assert_int_equal(narrowed(snapshot, path).mode &ALLPERMS, expected)
+
+static void test_a_copy_gets_what_both_the_old_and_the_last_mode_grant(void **state)
+{
+    static const uint32_t cases[][3] = {{0644, 0600, 0600},  {0644, 0400, 0400}, {0644, 0, 0600},
+                                        {0600, 0644, 0600},  {0644, 0755, 0644}, {0755, 0644, 0644},
+                                        {04755, 0755, 0755}, {0664, 0640, 0640}, {0644, 0644, 0644}};
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        make_file("f", cases[i][0]);
+        const uint32_t snapshot = take(&source);
+        if (i % 2) save("f", cases[i][1]);
+        set_mode("f", cases[i][1]);
+        drop("f");
+        EXPECT_MODE(snapshot, "f", cases[i][2]);
+    }
+}
+
+static void test_only_a_directory_that_no_longer_protects_the_copy_narrows_it(void **state)
+{
+    for (const char *const *path = (const char *[]){"home", "home/a", "home/b", "closed", "reopened", NULL}; *path;
+         path++)
+        make_dir(*path, OPEN);
+    set_mode("home", PRIVATE);
+    for (const char *const *path = (const char *[]){"home/a/f", "closed/f", "reopened/f", "hidden", NULL}; *path;
+         path++)
+        make_file(*path, 0644);
+    const uint32_t first = take(&source);
+    move("home/a/f", "home/b/f");
+    move("hidden", "home/hidden");
+    set_mode("closed", PRIVATE);
+    set_mode("reopened", PRIVATE);
+    for (const char *const *path = (const char *[]){"closed/f", "closed", "reopened/f", "reopened", NULL}; *path;
+         path++)
+        drop(*path);
+    make_dir("reopened", OPEN);
+    EXPECT_MODE(first, "home/a/f", 0644);
+    EXPECT_MODE(first, "hidden", 0600);
+    EXPECT_MODE(first, "closed", PRIVATE);
+    EXPECT_MODE(first, "closed/f", 0644);
+    EXPECT_MODE(first, "reopened/f", 0600);
+    make_dir("closed", PRIVATE);
+    EXPECT_MODE(first, "closed/f", 0644);
+}
+
+enum { IDS = 3 };
+
+static struct fs_rights random_rights(struct prng *rng)
+{
+    struct buf acl = {0};
+    const struct fs_attr attr = {
+        .mode = S_IFREG | (uint32_t)prng_below(rng, 01000), .uid = OWNER, .gid = (uint32_t)prng_below(rng, IDS)};
+    put_u32(&acl, POSIX_ACL_XATTR_VERSION);
+    for (uint16_t tag = ACL_USER_OBJ; tag <= ACL_OTHER; tag *= 2)
+        for (uint32_t id = 0, is_named = tag & (ACL_USER | ACL_GROUP); id < (is_named ? IDS : 1); id++) {
+            if (is_named && prng_chance(rng, 70)) continue;
+            const uint32_t own = attr.mode >> (tag == ACL_USER_OBJ ? 6 : tag == ACL_MASK ? 3 : 0) & S_IRWXO;
+            put_u16(&acl, tag);
+            put_u16(&acl, (uint16_t)(is_named || tag == ACL_GROUP_OBJ ? prng_below(rng, 8) : own));
+            put_u32(&acl, id);
+        }
+    const struct fs_rights rights = fs_rights_of(&attr, prng_chance(rng, 50) ? buf_slice(&acl) : (struct slice){0});
+    buf_free(&acl);
+    return rights;
+}
+
+/* The bits of `who` above the user select the groups. */
+static bool grants(const struct fs_rights *r, unsigned who, unsigned right)
+{
+    uint64_t ids[1 + IDS] = {fs_user(who & 3)}, count = 1;
+    for (uint32_t gid = 0; gid < IDS; gid++)
+        if (who >> (2 + gid) & 1) ids[count++] = fs_group(gid);
+    struct slice accounts = slice_of(ids, count * sizeof *ids);
+    const struct fs_attr attr = {.mode = r->mode, .uid = r->uid, .gid = r->gid};
+    return fs_grants(&attr, slice_of(r->acl, r->acl_bytes), fs_process_of(&accounts), right);
+}
+
+static void test_narrowed_rights_grant_nobody_more_than_either_side(void **state)
+{
+    struct prng rng;
+    unsigned granted = 0;
+    prng_seed(&rng, 1);
+    for (unsigned round = 0; round < 2000; round++) {
+        const struct fs_rights old = random_rights(&rng), last = random_rights(&rng);
+        struct fs_rights limited = old, succeeded = old, confined = old;
+        assert_false(fs_rights_limit(&limited, &old));
+        fs_rights_limit(&limited, &last);
+        fs_rights_succeed(&succeeded, &last);
+        fs_rights_confine(&confined, &last);
+        for (unsigned who = 0; who < 4 << IDS; who++)
+            for (unsigned right = S_IXOTH; right <= S_IROTH; right *= 2) {
+                const bool before = grants(&old, who, right), both = before && grants(&last, who, right);
+                assert_true(both || !(grants(&limited, who, right) || grants(&succeeded, who, right)));
+                assert_true((before && grants(&last, who, S_IXOTH)) || !grants(&confined, who, right));
+                if (!old.acl_bytes && !last.acl_bytes && old.gid == last.gid)
+                    assert_int_equal(grants(&succeeded, who, right), both);
+                granted += grants(&succeeded, who, right);
+            }
+    }
+    assert_true(granted > 10000);
+}
+
 /* ---- what was deleted before the format switch ---- */
 
 static void switch_format(struct fs *fs)
@@ -758,6 +975,14 @@ int main(void)
         TEST(the_rights_go_with_the_last_snapshot_that_has_the_file),
         TEST(an_entry_with_too_many_records_is_closed),
         TEST(the_previous_level_keeps_nothing),
+        TEST(a_file_that_is_renamed_and_saved_in_any_order_can_be_closed),
+        TEST(two_lines_of_versions_join),
+        TEST(many_saves_keep_few_rows_and_close_a_snapshot_that_the_source_lacks),
+        TEST(a_standby_uses_the_heir_of_its_latest_copy),
+        TEST(a_rename_at_the_previous_level_makes_no_heir),
+        TEST(a_copy_gets_what_both_the_old_and_the_last_mode_grant),
+        TEST(only_a_directory_that_no_longer_protects_the_copy_narrows_it),
+        TEST(narrowed_rights_grant_nobody_more_than_either_side),
         TEST(the_switch_closes_what_a_later_snapshot_shows_as_closed),
         TEST(the_switch_keeps_the_latest_of_equal_namesakes),
         TEST(a_deletion_just_after_the_switch_keeps_its_record),
