@@ -602,7 +602,7 @@ static int check_arguments(struct command *c)
     return 0;
 }
 
-/* The snapshots of a volume that a standby has lost are listed under its alias, which leads to no directory. */
+/* The alias also finds the snapshots of a volume that a standby has lost. */
 static int find_volume(struct command *c)
 {
     char located[PATH_MAX], path[PATH_MAX];

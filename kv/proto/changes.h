@@ -11,5 +11,8 @@ enum { KV_DIFF_EXACT = 1 << 8, KV_DIFF_ALL_VOLUMES = 1 << 9, KV_DIFF_FLAGS = KV_
  * the second, that object is described as if the scan had started above it. */
 #define KV_SCAN_ALONE (UINT64_C(1) << 63)
 #define KV_SCAN_INNER (UINT64_C(1) << 62)
+/* With this one, each object of a named snapshot that has left its path also has its FS_NARROWED_XATTR, if it has one.
+ */
+#define KV_SCAN_NARROWED (UINT64_C(1) << 61)
 
 #endif

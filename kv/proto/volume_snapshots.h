@@ -19,11 +19,15 @@
  * cluster's snapshots would give directories a second path. */
 #define KV_LIST_OWN (UINT64_C(1) << 61)
 
+/* A standby keeps the snapshots of a volume that its source has deleted. Their key is this, the volume's id, and then a
+ * slash and the former key if that is known. VSNAP_LIST, VSNAP_FIND and the scans of those snapshots accept it. */
+#define KV_DELETED_VOLUME ".deleted-volume-"
+
 /* A reply to VSNAP_VOLUMES is a list of these. A reply to VSNAP_LIST is one of them, followed by all of the volume's
  * snapshots as for kv_snapshot_next(), oldest first. */
 struct kv_volume_history {
     uint64_t volume;  /* 0: the key of a VSNAP_LIST is in no volume */
-    struct slice key; /* of fs_volume_label() */
+    struct slice key; /* of fs_volume_label(), or of a deleted volume */
     uint32_t count;
     int64_t newest_at; /* the time of its newest snapshot, or 0 */
     struct kv_schedule schedule;

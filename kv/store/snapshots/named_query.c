@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 
 #include "base/affix.h"
+#include "fs/accounts/account.h"
 #include "fs/snapshots/of_volume.h"
 #include "fs/snapshots/omitted.h"
 #include "kv/path.h"
@@ -160,6 +161,8 @@ int kv__named_locate(const struct fs *fs, const struct fs *past, const struct kv
 {
     struct slice path = scan->name;
     int err = path.n ? fs_walk(past, path, out) : fs_getattr(past, FS_ROOT_INO, out);
+    const uint64_t deleted = err == -ENOENT ? kv__enter_deleted_volume(fs, &path) : 0;
+    if (deleted) return fs_walk_from(past, deleted, path, out);
     if (err == -ENOENT && scan->off & KV_SCAN_FOLLOW && fs_follow(fs, past, path, out) == 0) return 0;
     for (uint64_t dir = FS_ROOT_INO; err == -ENOENT && dir && path.n;) {
         dir = fs_child(fs, dir, kv_path_next(&path), NULL);
@@ -227,13 +230,18 @@ static int query_inode(const struct kv__store *st, const struct fs *tree, const 
 }
 
 /* The current tree of a standby is inconsistent during a transfer, so its latest copy stands for the present. A
- * volume's snapshot is reached there through any copy, in which other directories may lead to the volume. */
+ * volume's snapshot is reached there through any copy, in which other directories may lead to the volume. Nothing says
+ * who could enter a volume when it was deleted, so only root reads its snapshots. */
 static int query_withdrawn(const struct kv__store *st, const struct fs *past, const struct fs_snapshot *snapshot,
                            const struct kv_op *op, struct kv__result *res)
 {
     struct fs_old_access access = kv__old_access(op, snapshot->id);
     struct fs_snapshot latest;
     struct fs_view view;
+    if (snapshot->volume && fs_volume_of(&st->fs, snapshot->volume) != snapshot->volume) {
+        res->reply.off = fs_user(0);
+        return 0;
+    }
     if (st->site != KV_SITE_STANDBY) return fs_find_withdrawal(&st->fs, past, &access, &res->reply.off);
     if (!fs_snapshot_get(&st->fs, kv__site_state(st).base.id, &latest)) return 0;
     fs_view_open(&view, &st->fs, &latest, NULL);
@@ -242,6 +250,20 @@ static int query_withdrawn(const struct kv__store *st, const struct fs *past, co
     const int err = fs_find_withdrawal(&st->fs, past, &access, &res->reply.off);
     fs_view_close(&view);
     return err;
+}
+
+static int query_narrowed(const struct fs *fs, const struct fs *past, const struct fs_snapshot *snapshot,
+                          const struct kv_op *op, struct kv__result *res)
+{
+    struct fs_narrowing narrowing;
+    const struct fs_old_access access = {.ino = fs_untagged(op->ino),
+                                         .snapshot = snapshot->id,
+                                         .entries = slice_after(op->name, strlen(FS_NARROWED_XATTR))};
+    const int err = fs_narrow(fs, past, &access, &narrowing);
+    if (err || !narrowing.differs) return err ? err : -ENODATA;
+    fs_rights_encode(&narrowing.rights, &res->data);
+    res->reply.data = buf_slice(&res->data);
+    return 0;
 }
 
 struct name_search {
@@ -303,6 +325,8 @@ static int query_tree(const struct kv__store *st, const struct fs *tree, const s
                       const struct kv_op *op, struct kv__result *res)
 {
     if (op->code == KV_WITHDRAWN) return query_withdrawn(st, tree, snapshot, op, res);
+    if (op->code == KV_GETXATTR && slice_starts_with(op->name, slice_str(FS_NARROWED_XATTR)))
+        return query_narrowed(&st->fs, tree, snapshot, op, res);
     const bool is_omitted = fs_snapshot_omits(st->map, snapshot->id, fs_untagged(op->ino));
     if (op->code == KV_READDIR && is_omitted) return -ENODATA;
     if (op->code == KV_LIST && lacks_keys(&st->fs, tree, snapshot->id, op->name)) return -ENODATA;

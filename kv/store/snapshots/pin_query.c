@@ -6,8 +6,11 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
+#include "base/scoped.h"
 #include "fs/accounts/volume_settings.h"
 #include "fs/snapshots/omitted.h"
+#include "fs/snapshots/withdrawn.h"
+#include "kv/path.h"
 #include "kv/proto/changes.h"
 #include "kv/exclusive.h"
 #include "kv/proto/unscheduled.h"
@@ -15,6 +18,7 @@
 
 /* Each row of a named snapshot takes several searches, so its pages are smaller. */
 #define NAMED_PAGE_MAX (128ULL * KIB)
+#define NARROWING_MAX  8192U /* A page also ends after so many steps of fs_narrow(). */
 
 struct scan {
     bool has_options; /* The cluster has LEVEL_0_13. */
@@ -22,8 +26,10 @@ struct scan {
     const struct fs *limits; /* has the volumes and the current paths; `fs` itself for a pinned tree */
     uint32_t snapshot;       /* the id of a named one, or 0 */
     struct buf *out;
-    uint32_t extents_left; /* The page ends when it has visited fs_seek_max() extents. */
-    bool alone, inner;     /* KV_SCAN_ALONE and KV_SCAN_INNER */
+    uint32_t extents_left;       /* The page ends when it has visited fs_seek_max() extents. */
+    bool alone, inner;           /* KV_SCAN_ALONE and KV_SCAN_INNER */
+    const struct kv_op *narrows; /* the request, if it has KV_SCAN_NARROWED */
+    unsigned narrowing_steps;
     bool finished;
     struct fs_attr attr; /* the current object */
     /* The cursor consists of attr.ino and the following fields. */
@@ -55,7 +61,7 @@ static int next_sibling(struct scan *s)
     memcpy(name, s->path.p + start, length);
     s->path.n = start ? start - 1 : 0;
     int ended = fs_readdir(s->fs, s->parent, slice_of(name, length), enter_child, s);
-    if (ended != 1) return ended;
+    if (ended != 1 || !s->path.n) return ended; /* The snapshot of a deleted volume has nothing above the top. */
     int err = fs_lookup(s->fs, s->parent, slice_str(".."), &above);
     if (err) return err;
     s->parent = above.ino;
@@ -116,6 +122,39 @@ static void emit_volume(struct scan *s)
     emit_options(s, &v);
 }
 
+/* Lists the entries that lead to the current object, as struct fs_old_access has them. */
+static void list_entries(const struct scan *s, struct buf *out)
+{
+    struct kv_op above = *s->narrows;
+    struct slice rest[] = {buf_slice(&s->path), above.name};
+    struct fs_attr dir = {.ino = s->parent};
+    kv_path_last(&above.name);
+    if (!s->path.n && kv__named_locate(s->limits, s->fs, &above, &dir)) dir.ino = 0;
+    if (S_ISDIR(s->attr.mode)) dir.ino = fs_child(s->fs, s->attr.ino, slice_str(".."), NULL);
+    for (unsigned i = 0; i < 2; i++)
+        for (; rest[i].n; dir.ino = fs_child(s->fs, dir.ino, slice_str(".."), NULL)) {
+            put_u64(out, dir.ino);
+            put_slice16(out, kv_path_last(&rest[i]));
+        }
+}
+
+static int emit_narrowed(struct scan *s)
+{
+    SCOPED_BUF entries = {0}, value = {0};
+    struct fs_narrowing narrowing;
+    list_entries(s, &entries);
+    const struct fs_old_access access = {.ino = s->attr.ino, .snapshot = s->snapshot, .entries = buf_slice(&entries)};
+    const int err = fs_narrow(s->limits, s->fs, &access, &narrowing);
+    if (err) return err;
+    s->narrowing_steps += narrowing.steps;
+    if (!narrowing.differs || !narrowing.has_left_path) return 0;
+    fs_rights_encode(&narrowing.rights, &value);
+    const struct kv_scan_record record = {
+        .kind = KV_SCAN_XATTR, .name = slice_str(FS_NARROWED_XATTR), .value = buf_slice(&value)};
+    kv_scan_record_encode(&record, s->out);
+    return 0;
+}
+
 static int emit_object(struct scan *s)
 {
     struct kv_scan_record record = {.kind = KV_SCAN_OBJECT, .name = buf_slice(&s->path), .attr = s->attr};
@@ -130,7 +169,7 @@ static int emit_object(struct scan *s)
     buf_clear(&s->xattr);
     s->off = 0;
     s->next = s->attr.has_xattr ? KV_SCAN_XATTR : KV_SCAN_RANGE;
-    return 0;
+    return s->narrows ? emit_narrowed(s) : 0;
 }
 
 /* Where the record does not know the option, the attribute of 0.12.0 still counts. */
@@ -221,13 +260,15 @@ static int scan_page(const struct kv__store *st, const struct fs *fs, const stru
     s.has_options = st->level >= LEVEL_0_13;
     s.alone = op->len & KV_SCAN_ALONE;
     s.inner = op->len & KV_SCAN_INNER;
+    s.narrows = s.snapshot && op->len & KV_SCAN_NARROWED ? op : NULL;
     uint64_t bytes = min_u64(op->len, fs->view ? NAMED_PAGE_MAX : KV_PAGE_MAX);
     int err = op->data.n ? resume(&s, op->data) : start_at(&s, op);
     /* Above the volume of its snapshot, a scan would report all other files as absent. It may only describe its start.
      */
     const bool only_describes = s.alone || (bytes == 0 && !op->data.n);
     if (!err && named.volume && !only_describes && !fs_volume_of(fs, s.attr.ino)) err = -EXDEV;
-    while (!err && !s.finished && out->n <= bytes && s.extents_left) err = emit_next(&s);
+    while (!err && !s.finished && out->n <= bytes && s.extents_left && s.narrowing_steps < NARROWING_MAX)
+        err = emit_next(&s);
     if (!err && !s.finished) emit_cursor(&s);
     buf_free(&s.path);
     buf_free(&s.xattr);

@@ -5,7 +5,7 @@
 #include "fs/snapshots/of_volume.h"
 #include "kv/proto/volume_snapshots.h"
 
-enum part { PART_SCHEDULE = FS_PART_OF_STORE, PART_FROM, PART_UNTIL, PART_CLAIMS };
+enum part { PART_SCHEDULE = FS_PART_OF_STORE, PART_FROM, PART_UNTIL, PART_CLAIMS, PART_PROMISES, PART_LAST_KEY };
 
 /* ---- keys ---- */
 
@@ -79,6 +79,42 @@ uint64_t kv__volume_schedule_due(const struct omap *map, uint64_t now_s)
     if (found[TIME] > now_s) return found[VOLUME];
     omap_next(&it);
     return read_key(&it, PART_UNTIL, found, NUMBERS) && found[TIME] <= now_s ? found[VOLUME] : 0;
+}
+
+/* ---- what a standby needs after the source has changed or deleted a volume ---- */
+
+static struct slice load_bytes(const struct omap *map, struct slice key)
+{
+    struct slice value;
+    return omap_get(map, key, &value) ? value : slice_str("");
+}
+
+static void save_bytes(struct omap *map, struct slice key, struct slice value)
+{
+    if (value.n)
+        omap_put(map, key, value);
+    else
+        omap_del(map, key);
+}
+
+struct slice kv__volume_promises_load(const struct omap *map, uint64_t volume)
+{
+    return load_bytes(map, KEY(PART_PROMISES, volume));
+}
+
+void kv__volume_promises_save(struct omap *map, uint64_t volume, struct slice promises)
+{
+    save_bytes(map, KEY(PART_PROMISES, volume), promises);
+}
+
+struct slice kv__volume_last_key_load(const struct omap *map, uint64_t volume)
+{
+    return load_bytes(map, KEY(PART_LAST_KEY, volume));
+}
+
+void kv__volume_last_key_save(struct omap *map, uint64_t volume, struct slice key)
+{
+    save_bytes(map, KEY(PART_LAST_KEY, volume), key);
 }
 
 /* ---- claims ---- */

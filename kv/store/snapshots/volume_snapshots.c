@@ -1,6 +1,7 @@
 /* volume_snapshots.c - see volume_snapshots.h. */
 #include "kv/store/snapshots/volume_snapshots.h"
 
+#include "base/scoped.h"
 #include "fs/snapshots/of_volume.h"
 #include "kv/proto/volume_snapshots.h"
 #include "kv/store/leases/silent.h"
@@ -57,7 +58,73 @@ static void change_claim(struct omap *map, uint32_t before, uint32_t after)
     kv__volume_claims_save(map, claims - (uint32_t)min_u64(claims, before) + after);
 }
 
+/* ---- promises ---- */
+
+static uint64_t wall_seconds(const struct kv__store *st) { return st->wall > 0 ? (uint64_t)st->wall / NS_PER_S : 0; }
+
+/* Returns the time until which the snapshot stays, or 0. */
+static uint64_t promise_of(const struct kv__store *st, uint64_t volume, uint32_t id)
+{
+    if (st->site != KV_SITE_STANDBY) return 0;
+    for (struct reader in = reader_of(kv__volume_promises_load(st->map, volume)); reader_left(&in) && !in.bad;) {
+        const uint32_t promised = get_u32(&in);
+        const uint64_t until = get_u64(&in);
+        if (promised == id) return until;
+    }
+    return 0;
+}
+
+static bool is_promised(const struct kv__store *st, const struct fs_snapshot *s)
+{
+    return promise_of(st, s->volume, s->id) > wall_seconds(st);
+}
+
+/* The time counts from now, because the history has not aged while no copy arrived. */
+static void make_promises(struct kv__store *st, uint64_t volume, const struct kv_schedule *former)
+{
+    SCOPED_BUF promises = {0};
+    const uint32_t keep = former->keep[KV_SNAPSHOT_EVERY];
+    uint32_t newer = census_of(&st->fs, volume).of_kind[KV_SNAPSHOT_EVERY];
+    for (struct fs_snapshot s = {0}; fs_volume_snapshot_next(&st->fs, volume, s.id, &s);) {
+        if (s.kind != KV_SNAPSHOT_EVERY) continue;
+        const uint64_t earlier = promise_of(st, volume, s.id), slots = keep - min_u64(keep, --newer);
+        put_u32(&promises, s.id);
+        put_u64(&promises, earlier ? earlier : wall_seconds(st) + slots * former->every_s);
+    }
+    kv__volume_promises_save(st->map, volume, buf_slice(&promises));
+}
+
+/* Only a period that the standby's owner sets ends the promises. */
+static void review_promises(struct kv__store *st, const struct kv_op *op, const struct kv_schedule *wanted)
+{
+    const struct kv_schedule own = kv__volume_schedule_load(st->map, op->ino).schedule;
+    if (op->code != KV_VSNAP_IMPORT && wanted->keep[KV_SNAPSHOT_EVERY])
+        kv__volume_promises_save(st->map, op->ino, (struct slice){0});
+    else if (st->site == KV_SITE_STANDBY && own.keep[KV_SNAPSHOT_EVERY] && own.every_s != wanted->every_s)
+        make_promises(st, op->ino, &own);
+}
+
+/* Returns whether the volume stays within its limit if the period's next snapshot is taken. */
+static bool promises_leave_room(const struct kv__store *st, uint64_t volume, const struct kv_schedule *schedule)
+{
+    const struct census census = census_of(&st->fs, volume);
+    uint32_t count = census.of_kind[KV_SNAPSHOT_EVERY] + 1, beyond = 0;
+    for (struct fs_snapshot s = {0}; fs_volume_snapshot_next(&st->fs, volume, s.id, &s);)
+        if (s.kind == KV_SNAPSHOT_EVERY && count-- > schedule->keep[s.kind]) beyond += is_promised(st, &s);
+    return !beyond || claim_of(&census, schedule) + beyond <= KV_SNAPSHOTS_PER_VOLUME;
+}
+
 /* ---- manual snapshots ---- */
+
+/* A standby can lose the volume and keep its snapshots. */
+static int create(struct kv__store *st, struct fs_snapshot *snapshot)
+{
+    SCOPED_BUF key = {0};
+    const int err = fs_snapshot_create(&st->fs, snapshot);
+    if (!err && st->level >= LEVEL_0_15 && fs_volume_key(&st->fs, snapshot->volume, &key) == 0)
+        kv__volume_last_key_save(st->map, snapshot->volume, buf_slice(&key));
+    return err;
+}
 
 static int check_volume(const struct fs *fs, uint64_t id)
 {
@@ -69,7 +136,7 @@ static int check_volume(const struct fs *fs, uint64_t id)
 static int take(struct kv__store *st, const struct kv_op *op, uint64_t index, struct kv_reply *reply)
 {
     char name[KV__NAME_BYTES];
-    const uint64_t now_s = st->wall > 0 ? (uint64_t)st->wall / NS_PER_S : 0;
+    const uint64_t now_s = wall_seconds(st);
     struct fs_snapshot other, snapshot = {.index = index, .time = st->wall, .volume = op->ino, .name = op->name};
     int err = check_volume(&st->fs, op->ino);
     if (err) return err;
@@ -81,7 +148,7 @@ static int take(struct kv__store *st, const struct kv_op *op, uint64_t index, st
     const struct kv_schedule schedule = kv__volume_schedule_load(st->map, op->ino).schedule;
     const uint32_t claim = claim_of(&census, &schedule);
     err = may_claim(st->map, claim, claim + 1);
-    if (!err) err = fs_snapshot_create(&st->fs, &snapshot);
+    if (!err) err = create(st, &snapshot);
     if (err) return err;
     change_claim(st->map, 0, 1);
     buf_clear(&st->draft);
@@ -97,7 +164,11 @@ static int delete_named(struct kv__store *st, const struct kv_op *op)
     if (!op->ino || !fs_volume_snapshot_named(&st->fs, op->ino, op->name, &snapshot)) return -ENOENT;
     const struct kv_schedule schedule = kv__volume_schedule_load(st->map, op->ino).schedule;
     if (snapshot.kind >= KV_SNAPSHOT_KINDS || !schedule.keep[snapshot.kind]) change_claim(st->map, 1, 0);
-    return kv__snapshot_discard(&st->fs, snapshot.id);
+    const int err = kv__snapshot_discard(&st->fs, snapshot.id);
+    if (fs_volume_snapshot_next(&st->fs, op->ino, 0, &snapshot)) return err;
+    kv__volume_promises_save(st->map, op->ino, (struct slice){0});
+    kv__volume_last_key_save(st->map, op->ino, (struct slice){0});
+    return err;
 }
 
 /* ---- schedules ---- */
@@ -120,7 +191,7 @@ static uint32_t delete_surplus(struct kv__store *st, uint64_t volume, const stru
     struct census census = census_after(&st->fs, volume, kept_through);
     for (struct fs_snapshot s = {.id = kept_through}; fs_volume_snapshot_next(&st->fs, volume, s.id, &s);) {
         if (s.kind >= KV_SNAPSHOT_KINDS || !schedule->keep[s.kind]) continue;
-        if (census.of_kind[s.kind]-- > schedule->keep[s.kind] && !kv__is_held(st->map, s.id))
+        if (census.of_kind[s.kind]-- > schedule->keep[s.kind] && !kv__is_held(st->map, s.id) && !is_promised(st, &s))
             kv__snapshot_discard(&st->fs, s.id);
     }
     return census.total;
@@ -165,6 +236,7 @@ static struct kv_schedule lengthened(const struct kv__store *st, uint64_t volume
     const struct kv_schedule own = kv__volume_schedule_load(st->map, volume).schedule;
     const struct census census = census_of(&st->fs, volume);
     struct kv_schedule both = {.every_s = (uint32_t)max_u64(own.every_s, of_source.every_s)};
+    if (st->level >= LEVEL_0_15 && of_source.every_s) both.every_s = of_source.every_s;
     for (unsigned kind = KV_SNAPSHOT_MANUAL + 1; kind < KV_SNAPSHOT_KINDS; kind++) {
         const uint32_t present = own.keep[kind] || !of_source.keep[kind] ? own.keep[kind] : census.of_kind[kind];
         both.keep[kind] = (uint32_t)max_u64(present, of_source.keep[kind]);
@@ -184,6 +256,7 @@ static int set_schedule(struct kv__store *st, const struct kv_op *op)
     if (kv_schedule_total(&schedule) > KV_SNAPSHOTS_PER_VOLUME) return -EMLINK;
     int err = kv_schedule_total(&schedule) || !op->ino ? check_volume(&st->fs, op->ino) : 0;
     if (!err && op->code == KV_VSNAP_IMPORT && kv__keeps_own_history(st)) schedule = lengthened(st, op->ino, schedule);
+    if (!err && st->level >= LEVEL_0_15) review_promises(st, op, &schedule);
     return err ? err : replace_schedule(st, op->ino, &schedule);
 }
 
@@ -212,7 +285,8 @@ static uint32_t run_volume(struct kv__store *st, uint64_t volume, uint64_t now_s
         const uint64_t start = kv__slot_start(&row.schedule, kind, now_s);
         struct fs_snapshot snapshot = {.kind = (uint8_t)kind, .index = index, .time = st->wall, .volume = volume};
         snapshot.name = kv__snapshot_name(kv_snapshot_kind_name(kind), start, name);
-        if (start != row.slot[kind]) fs_snapshot_create(&st->fs, &snapshot);
+        if (start != row.slot[kind] && (kind != KV_SNAPSHOT_EVERY || promises_leave_room(st, volume, &row.schedule)))
+            create(st, &snapshot);
         row.slot[kind] = start;
         row.idle_from = max_u64(row.idle_from, start);
         row.idle_until = min_u64(row.idle_until, kv__slot_end(&row.schedule, kind, now_s));
@@ -238,7 +312,7 @@ static void run_schedules(struct kv__store *st, uint64_t now_s, uint64_t index, 
 
 void kv__volume_snapshots_publish(struct kv__store *st, uint64_t index)
 {
-    if (kv__keeps_own_history(st) && st->wall > 0) run_schedules(st, (uint64_t)st->wall / NS_PER_S, index, COPY_WORK);
+    if (kv__keeps_own_history(st) && st->wall > 0) run_schedules(st, wall_seconds(st), index, COPY_WORK);
 }
 
 int kv__volume_snapshots_exec(struct kv__store *st, const struct kv_op *op, uint64_t index, struct kv_reply *reply)

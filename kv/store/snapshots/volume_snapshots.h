@@ -5,6 +5,10 @@
  * From LEVEL_0_14, a standby runs the schedules when it publishes a copy. Its source can lengthen such a schedule, but
  * cannot shorten it, and the standby's scheduled snapshots of the cluster omit no volume.
  *
+ * From LEVEL_0_15, a standby follows the source's period of KV_SNAPSHOT_EVERY. When that changes, each existing
+ * snapshot of this kind gets a *promise*, which keeps it for as long as the former period would have. A slot stays
+ * empty if the promises leave no room for its snapshot.
+ *
  * The limits apply to a volume's *claim*. For each scheduled kind, that is the number that the schedule keeps, and for
  * the other kinds it is the number that exist. A schedule that has been accepted can therefore always run. The
  * snapshots that outlive it because a session holds them do not count. */
@@ -35,6 +39,9 @@ bool kv__volume_snapshots_answers(enum kv_code code);
 int kv__volume_snapshots_query(const struct kv__store *st, const struct kv_op *op, struct kv__result *res);
 /* Returns whether the cluster has a rival of this snapshot of a volume (kv/proto/volume_snapshots.h). */
 bool kv__volume_snapshot_has_rival(const struct fs *fs, const struct fs_snapshot *own);
+/* Returns the volume if the path starts with its KV_DELETED_VOLUME key, which is then removed. Otherwise it returns 0.
+ */
+uint64_t kv__enter_deleted_volume(const struct fs *fs, struct slice *path);
 /* Returns the volume that a VSNAP_LIST or VSNAP_FIND is about, or 0. */
 uint64_t kv__volume_snapshots_subject(const struct fs *fs, const struct kv_op *op);
 

@@ -16,6 +16,7 @@
 #include "fs/accounts/volume_settings.h"
 #include "kv/proto/quota.h"
 #include "kv/proto/unscheduled.h"
+#include "kv/proto/volume_snapshots.h"
 #include "kv/server/data/defrag.h"
 #include "kv/server/server.h"
 #include "kv/store/cluster/eras.h"
@@ -836,6 +837,52 @@ static void test_a_source_cannot_shorten_the_history_of_a_volume(void **state)
     pair_stop(&p);
 }
 
+static uint32_t copy_with_period(struct pair *p, uint64_t volume, uint32_t every_s, uint32_t keep)
+{
+    keep_every(p->source, volume, every_s, keep);
+    standby_sleep(&p->standby->user, 2 * NS_PER_S);
+    copy_now(p);
+    return place_fs(p->standby)->volume_snapshots;
+}
+
+static void test_a_new_period_displaces_no_snapshot_early(void **state)
+{
+    struct pair p;
+    struct fs_snapshot first;
+    start_lone_nodes(&p, 0, 0);
+    assert_int_equal(
+        place_ask(p.source, kv_op_volume_create(FS_ROOT_INO, slice_str("db"), &(struct fs_volume){0}, 0, 0)), 0);
+    put(p.source, "db/table", "rows");
+    const uint64_t db = inode_of(p.source, "db"), table = inode_of(p.source, "db/table");
+    copy_with_period(&p, db, 100, 2);
+    assert_true(fs_volume_snapshot_next(place_fs(p.standby), db, 0, &first));
+    remove_file(p.source, "db/table");
+    standby_sleep(&p.standby->user, 300 * NS_PER_S); /* It does not age without copies. */
+    for (uint32_t period = 1001; period < 1005; period++) copy_with_period(&p, db, period, 2);
+    assert_true(shows(p.standby, first.id, table));
+
+    /* A long period does not last, and a short one takes only the place of its own snapshots. */
+    const uint32_t promised = place_fs(p.standby)->volume_snapshots;
+    assert_true(promised > 3);
+    for (unsigned copies = 0; copies < 4; copies++) copy_with_period(&p, db, 1, 2);
+    assert_int_equal(place_fs(p.standby)->volume_snapshots, promised + 2);
+    assert_true(shows(p.standby, first.id, table));
+    standby_sleep(&p.standby->user, 200 * NS_PER_S);
+    assert_int_equal(copy_with_period(&p, db, 1, 2), promised + 1);
+    assert_false(fs_snapshot_get(place_fs(p.standby), first.id, &first));
+
+    /* The limit stops new snapshots, and the standby's owner can end the promises. */
+    for (uint32_t i = 0; i < KV_SNAPSHOTS_PER_VOLUME; i++) {
+        copy_with_period(&p, db, 100000 + i, 2);
+        copy_with_period(&p, db, 1, 2);
+        if (place_fs(p.standby)->volume_snapshots == KV_SNAPSHOTS_PER_VOLUME) break;
+    }
+    for (uint32_t i = 0; i < 4; i++) assert_int_equal(copy_with_period(&p, db, 200000 + i, 2), KV_SNAPSHOTS_PER_VOLUME);
+    keep_every(p.standby, db, 60, 2);
+    assert_int_equal(place_fs(p.standby)->volume_snapshots, 2);
+    pair_stop(&p);
+}
+
 static void test_a_standby_keeps_the_settings_of_a_deleted_volume(void **state)
 {
     struct pair p;
@@ -1403,6 +1450,7 @@ int main(void)
         cmocka_unit_test(test_a_standby_gets_the_volumes_that_the_schedule_omits),
         cmocka_unit_test(test_a_standby_gets_the_options_of_volumes),
         cmocka_unit_test(test_a_source_cannot_shorten_the_history_of_a_volume),
+        cmocka_unit_test(test_a_new_period_displaces_no_snapshot_early),
         cmocka_unit_test(test_a_standby_gets_the_schedule_of_a_volume_but_not_its_snapshots),
         cmocka_unit_test(test_a_standby_keeps_the_settings_of_a_deleted_volume),
         cmocka_unit_test(test_a_lone_standby_stores_file_data_once),
