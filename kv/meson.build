@@ -185,6 +185,7 @@ kv_sources = files(
   'store/locks/pid_files.c',
   'store/locks/readers.c',
   'store/locks/services.c',
+  'store/snapshots/drafts.c',
   'store/snapshots/holds.c',
   'store/snapshots/last_day.c',
   'store/snapshots/last_whole.c',

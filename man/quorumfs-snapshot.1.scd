@@ -64,7 +64,12 @@ as changed only for its owner, permissions or attributes, and warns of omitted v
 	all, and repeating the command completes an interrupted one. It exits with 1 if there was nothing to restore.
 
 	If a scheduled snapshot omits the files of a volume, the command restores the rest and exits with 7,
-	also with *--replace*. When it copies through a mount, it also exits with 7 for a volume with *--no-snapshots*.
+	also with *--replace*. A volume that it creates without its files stays unfinished, so no service starts there. Both
+	also apply to an exclusive volume with *--no-snapshots*. When it copies through a mount, it exits with 7 for any
+	volume with that option.
+
+	A file whose permissions were reduced after the snapshot returns with the reduced ones. An append-only directory
+	allows no rename, so the trees in it are built in place.
 
 	The command refuses to restore into a directory that has passed to another user, and leaves out an entry that would become
 	visible to more users than in the snapshot. Its message explains each refusal, and how to restore elsewhere with *--to*.

@@ -176,6 +176,7 @@ struct backup_clone {
         settings; /* backup_clone_check() reads those of the source. The caller may change them. */
     uint8_t root_flags;
     bool is_continued; /* It shows the moment of an earlier attempt. */
+    bool is_private;   /* The source is a deleted volume, so only its owner may enter the clone. */
     bool has_draft;    /* A failure has left an unfinished clone. */
 };
 /* Changes nothing. Fails with -ENOENT if there is no such source. */

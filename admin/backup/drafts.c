@@ -9,7 +9,7 @@ static bool names_clone(struct slice name) { return slice_extends(name, FS_CLONE
 static bool names_undelete(struct slice name)
 {
     if (!backup__is_draft(name)) return false;
-    for (size_t i = strlen(DRAFT_PREFIX); i < name.n; i++)
+    for (size_t i = strlen(FS_DRAFT_PREFIX); i < name.n; i++)
         if (!strchr(i == DRAFT_STEM_BYTES - 1 ? "." : "0123456789abcdef", name.p[i])) return false;
     return true;
 }

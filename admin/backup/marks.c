@@ -1,6 +1,8 @@
 /* marks.c - see marks.h. */
 #include "admin/backup/marks.h"
 
+#include "base/affix.h"
+
 struct backup__mark backup__read_mark(struct backup_job *job, uint64_t tag, const struct fs_attr *dir)
 {
     SCOPED_BUF value = {0};
@@ -9,7 +11,8 @@ struct backup__mark backup__read_mark(struct backup_job *job, uint64_t tag, cons
     if (!S_ISDIR(dir->mode) || !dir->has_xattr) return mark;
     const int err = backup__get_xattr(job, dir->ino | tag, UNFINISHED_XATTR, &value);
     const size_t digits = backup__decimal(buf_slice(&value), &id);
-    if (err >= 0 && id <= UINT32_MAX) mark = (struct backup__mark){(uint32_t)id, digits < value.n};
+    const bool is_lent = digits < value.n && slice_eq(slice_after(buf_slice(&value), digits), slice_str(MARK_LENT));
+    if (err >= 0 && id <= UINT32_MAX) mark = (struct backup__mark){(uint32_t)id, digits < value.n, is_lent};
     if (err < 0 && err != -ENODATA && err != -ENOENT && err != -ESTALE)
         backup_fail(job, err, "cannot read the attributes of a directory: %s", err_text(err));
     return mark;

@@ -7,7 +7,11 @@
 struct backup__mark {
     uint32_t snapshot; /* 0: there is no mark */
     bool created;      /* The copy has created the directory. */
+    bool is_lent;      /* It is such a draft (undelete/draft.h). */
 };
+/* The value is the id of the snapshot. One of these follows if the copy has created the directory. */
+#define MARK_CREATED " created"
+#define MARK_LENT    " lent"
 /* `tag` is that of the snapshot which has the directory, or 0. */
 struct backup__mark backup__read_mark(struct backup_job *job, uint64_t tag, const struct fs_attr *dir);
 /* Returns whether the mark fits beside the attributes of the member. */

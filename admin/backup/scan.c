@@ -119,6 +119,7 @@ static void request_page(struct backup__scan *s, struct backup__request *request
         .code = KV_SNAPSHOT_SCAN, .off = s->tree.handle, .len = PAGE_BYTES, .name = buf_slice(&path), .data = cursor};
     if (!pick) op.name = buf_slice(s->path); /* The reader of stopped nodes borrows it. */
     if (pick) op.len |= (pick->below ? 0 : KV_SCAN_ALONE) | (pick->path.n ? KV_SCAN_INNER : 0);
+    if (s->narrows) op.len |= KV_SCAN_NARROWED;
     backup__start(s->job, request, &op);
 }
 
@@ -186,7 +187,13 @@ static void take_record(struct backup__member *member, const struct backup__pick
 
 void backup__scan_open(struct backup__scan *s, struct backup_job *job, struct backup__tree tree, struct buf *path)
 {
-    *s = (struct backup__scan){.job = job, .tree = tree, .path = path};
+    backup__scan_open_narrowing(s, job, tree, path, false);
+}
+
+void backup__scan_open_narrowing(struct backup__scan *s, struct backup_job *job, struct backup__tree tree,
+                                 struct buf *path, bool narrows)
+{
+    *s = (struct backup__scan){.job = job, .tree = tree, .path = path, .narrows = narrows};
     s->requested = !tree.picks;
     if (tree.picks)
         s->ahead = xcalloc(PICKS_AHEAD, sizeof *s->ahead);

@@ -37,7 +37,7 @@ struct backup__scan {
     struct backup__tree tree;
     struct buf *path;
     struct backup__request request;
-    bool requested;
+    bool requested, narrows;
     struct buf page;
     struct reader unread;
     struct backup__request *ahead;   /* the first pages of the next picks */
@@ -59,6 +59,9 @@ int backup__read_failed(struct backup_job *job, int err, struct buf *path);
 
 /* The paths of the objects are relative to `path`, which must outlive the scan. */
 void backup__scan_open(struct backup__scan *scan, struct backup_job *job, struct backup__tree tree, struct buf *path);
+/* The same, with KV_SCAN_NARROWED if `narrows`. */
+void backup__scan_open_narrowing(struct backup__scan *scan, struct backup_job *job, struct backup__tree tree,
+                                 struct buf *path, bool narrows);
 /* Returns false at the end and after a failure of the job. */
 bool backup__scan_next(struct backup__scan *scan);
 /* The same, but with `skips_entries` it passes over everything below the current object. */

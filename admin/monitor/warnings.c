@@ -14,6 +14,7 @@
 #include "admin/monitor/quotas.h"
 #include "admin/monitor/remedy.h"
 #include "admin/monitor/services.h"
+#include "base/scoped.h"
 #include "kv/proto/limits.h"
 #include "kv/proto/standby.h"
 #include "fs/accounts/marks.h"
@@ -148,6 +149,16 @@ static void check_clone_draft(struct problems *list, const struct status_volume 
     char *target = str_printf("%.*s%s", (int)(name - row->exact_path), row->exact_path, name + strlen(FS_CLONE_PREFIX));
     if (row->holding != STATUS_HOLDER_LIVE) PROBLEM_ADD(list, CLONE_ABANDONED, .kind = "volume", .name = target);
     free(target);
+}
+
+static void check_undelete_drafts(struct problems *list, const struct status *leader)
+{
+    SCOPED_BUF path = {0};
+    if (!leader->abandoned_draft) return;
+    status_decode_hex(leader->abandoned_draft, &path);
+    put_u8(&path, 0);
+    PROBLEM_ADD(list, UNDELETE_ABANDONED, .name = (const char *)path.p,
+                .amount = counted(status_or(leader->abandoned_drafts, 1), "unfinished copy", "unfinished copies").text);
 }
 
 static void check_volume(struct problems *list, const struct status_volume *row, unsigned members)
@@ -388,6 +399,7 @@ static void check_cluster(struct problems *list, const struct cluster_facts *f)
                     .amount = counted(leader->accounts_omitted, "account is", "accounts are").text);
     check_cluster_counts(list, leader);
     check_rescued_writes(list, leader);
+    check_undelete_drafts(list, leader);
     check_deleted_snapshots(list, leader);
     for (size_t i = 0; i < leader->connected_mounts.n; i++) {
         const struct status_mount *mount = &leader->connected_mounts.v[i];

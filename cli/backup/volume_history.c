@@ -116,6 +116,8 @@ static void print_clone(const struct history_request *q, const struct backup_clo
 {
     if (clone->is_continued && !clone->from)
         notice("note: this has completed an interrupted clone, which shows the moment of its first attempt");
+    if (clone->is_private)
+        notice("note: the clone has the mode 700, because only root may read the snapshots of a deleted volume");
     fputs("cloned ", stdout);
     name_print(slice_str(q->path), 0);
     fputs(" to ", stdout);

@@ -4,6 +4,8 @@
  * frozen mount delay the deletions that free a full disk. */
 #include "mount/cache/snapshots.h"
 
+#include "base/affix.h"
+#include "fs/snapshots/narrowed.h"
 #include <stdlib.h>
 #include <sys/stat.h>
 
@@ -109,6 +111,7 @@ bool cache__snapshots_query(struct cache_snapshots *s, const struct kv_op *op, u
     *reply = (struct kv_reply){0};
     s->used = now;
     if (op->name.n > FS_NAME_MAX || !fs_untagged(op->ino)) return false;
+    if (slice_starts_with(op->name, slice_str(FS_NARROWED_XATTR))) return false; /* It depends on the present. */
     if (!is_list(op->ino) && !look_up(s, fs_tag_of(op->ino), ITSELF, now, &attr)) return false;
     switch (op->code) {
     case KV_LOOKUP:

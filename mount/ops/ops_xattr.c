@@ -7,6 +7,7 @@
 
 #include "base/affix.h"
 #include "fs/accounts/marks.h"
+#include "fs/snapshots/narrowed.h"
 #include "kv/promise.h"
 #include "mount/exclusive.h"
 #include "mount/activity.h"
@@ -145,6 +146,12 @@ static void get_permitted(struct request *r)
     mount__send(r);
 }
 
+static void get_narrowed(struct request *r)
+{
+    r->finish = finish_getxattr;
+    mount__ask_narrowed(r);
+}
+
 void mount__op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t size)
 {
     uint64_t skipped;
@@ -159,6 +166,7 @@ void mount__op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t
     if (strcmp(name, MOUNT_HOLD_XATTR) == 0) return get_virtual(req, ino, size, mount__holding_take);
     if (strcmp(name, MOUNT_RELEASE_XATTR) == 0) return get_virtual(req, ino, size, mount__holding_release);
     if (strcmp(name, MOUNT_USE_XATTR) == 0) return get_virtual(req, ino, size, mount__holding_tell_use);
+    if (strcmp(name, FS_NARROWED_XATTR) == 0) return get_virtual(req, ino, size, get_narrowed);
     if (strcmp(name, FS_XATTR_CAPABILITY) == 0) mount__cached_write_expect(req, ino);
     if (!is_stored(name)) return mount__answer_err(req, -EOPNOTSUPP);
     if (refuse_access(req, ino, name, R_OK)) return;

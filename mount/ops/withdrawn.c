@@ -4,6 +4,7 @@
 #include <linux/capability.h>
 
 #include "base/format.h"
+#include "fs/snapshots/narrowed.h"
 #include "mount/caller/caller.h"
 #include "mount/state.h"
 
@@ -60,4 +61,14 @@ void mount__unless_withdrawn(struct request *r, unsigned rights, void (*resume)(
     r->call.op.name.n = r->data.n - r->off;
     mount__caller_list_accounts(r->req, &r->data);
     ask(r);
+}
+
+void mount__ask_narrowed(struct request *r)
+{
+    const uint64_t ino = r->call.op.ino;
+    if (!fs_tag_of(ino) || fs_tag_of(ino) == FS_TAG_LIST) return mount__reply_err(r, -ENODATA);
+    put_bytes(&r->data, slice_str(FS_NARROWED_XATTR));
+    list_entries(r->m, ino, &r->data);
+    r->call.op.name = buf_slice(&r->data);
+    mount__send(r);
 }

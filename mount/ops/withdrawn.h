@@ -12,5 +12,7 @@ static inline bool mount__may_be_withdrawn(fuse_req_t req, uint64_t id)
 
 /* Fails the request, or calls resume(), which must set r->finish. Of r->call.op, only the code and the inode stay. */
 void mount__unless_withdrawn(struct request *r, unsigned rights, void (*resume)(struct request *r));
+/* Answers a request for FS_NARROWED_XATTR, whose r->finish sends the value. */
+void mount__ask_narrowed(struct request *r);
 
 #endif

@@ -16,6 +16,7 @@
 #include "admin/backup/remove.h"
 #include "admin/backup/undelete/copier.h"
 #include "admin/backup/undelete/reopened.h"
+#include "base/affix.h"
 #include "base/format.h"
 #include "kv/exclusive.h"
 #include "kv/proto/volume_snapshots.h"
@@ -218,7 +219,7 @@ static int fill(struct draft *d, struct backup_clone *clone)
     else if (!take_temporary(d, temporary_name(d, text), &temporary))
         check_temporary(d, clone);
     d->record.snapshot = job->snapshot->id;
-    if (!job->err && !write_record(d)) backup__fill_clone(job, clone->source, backup__text(&d->path));
+    if (!job->err && !write_record(d)) backup__fill_clone(job, clone, backup__text(&d->path));
     job->snapshot = NULL;
     d->record.is_filled = !job->err;
     return job->err ? job->err : write_record(d);
@@ -246,9 +247,7 @@ static int publish(struct draft *d, const struct backup_clone *clone)
                                  .name2 = d->final_name,
                                  .flags = FS_RENAME_NOREPLACE};
     const uint64_t id = d->id;
-    struct fs_volume_settings settings = clone->settings;
-    settings.volume.unfinished = false; /* The source may be so now, but was not when it was copied. */
-    if (delete_temporary(d) || backup__copy_finish(d->job, id, &settings, clone->target) ||
+    if (delete_temporary(d) || backup__copy_finish(d->job, id, &clone->settings, NULL, clone->target) ||
         judge(d, call(d, rename), "give the clone its name"))
         return d->job->err;
     d->id = 0;
@@ -314,7 +313,7 @@ static int check_snapshot(struct backup_job *job, const struct backup_clone *clo
                     (int)name.n, (const char *)name.p, clone->source);
     backup__member_free(&root);
     job->snapshot = clone->from;
-    if (!job->err) backup__check_reopened(job, clone->source, clone->target);
+    if (!job->err && !clone->is_private) backup__check_reopened(job, clone->source, clone->target);
     job->snapshot = NULL;
     return job->err;
 }
@@ -324,8 +323,17 @@ int backup_clone_check(struct backup_job *job, struct backup_clone *clone)
     struct fs_attr root;
     const struct fs_volume *volume = &clone->settings.volume;
     const uint64_t tag = clone->from ? fs_snapshot_tag(clone->from->id) : 0;
-    if (backup_find(job, clone->from, clone->source, &root, NULL) ||
-        !backup__settings_of(job, root.ino | tag, &clone->settings) || volume->id != root.ino)
+    const int err = backup_find(job, clone->from, clone->source, &root, NULL);
+    const bool is_deleted = str_starts_with(clone->source, "/" KV_DELETED_VOLUME);
+    if (err && is_deleted && !clone->from)
+        return backup_fail(job, -ENOENT, PATH_FORMAT " has been deleted; name one of its snapshots with --from",
+                           clone->source);
+    clone->is_private = is_deleted && clone->from && clone->from->volume == root.ino;
+    if (!err && !backup__settings_of(job, root.ino | tag, &clone->settings) && clone->is_private) {
+        clone->settings = (struct fs_volume_settings){.volume.id = root.ino};
+        backup__warn(job, "the original's limits and options are unknown; set them with `quorumfs volume set`");
+    }
+    if (err || volume->id != root.ino)
         return backup_fail(job, -ENOENT, "%s has no volume " PATH_FORMAT "; `quorumfs volume list` shows the volumes",
                            clone->from ? "that snapshot" : "the cluster", clone->source);
     clone->root_flags = root.flags;

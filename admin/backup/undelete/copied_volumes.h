@@ -14,13 +14,13 @@ int backup__copy_create(struct backup_job *job, uint64_t parent, struct slice na
                         const struct fs_volume_settings *settings, uint64_t *id);
 /* These four return job->err, and `path` is for messages. The first holds the volume. The second marks a held one as
  * unfinished, or with an empty advice as finished. The third marks it with job->advice, and gives it the remaining
- * options. The fourth sets its limits and schedule, and removes the mark. */
+ * options. The fourth sets its limits and schedule, and removes the mark unless `flaw` says why it stays. */
 int backup__hold(struct backup_job *job, uint64_t id, const char *path);
 int backup__mark(struct backup_job *job, uint64_t id, const char *advice, const char *path);
 int backup__copy_begin(struct backup_job *job, uint64_t id, const struct fs_volume_settings *settings,
                        const char *path);
 int backup__copy_finish(struct backup_job *job, uint64_t id, const struct fs_volume_settings *settings,
-                        const char *path);
+                        const char *flaw, const char *path);
 
 /* Creates and begins a copy of job->snapshot's volume `member` in the directory `ino`, which is `name` in its parent,
  * and is to be at `path`. It may have been begun before. Returns false if the job has failed, or if the files go into

@@ -7,9 +7,11 @@
 
 #include "admin/backup/marks.h"
 #include "admin/hold/hold.h"
+#include "base/format.h"
 
-/* The value of UNFINISHED_XATTR is the id of the snapshot, followed by this if the copy has created the directory. */
-#define CREATED_SUFFIX " created"
+#define OMITTED_ADVICE                                                                                                 \
+    "it was undeleted from a snapshot that omits its files; get them with `quorumfs undelete --from` another "         \
+    "snapshot, or with `quorumfs restore --replace`"
 
 /* The copier waits for the pipeline when it has so many unfinished files with several names, or drafts. */
 #define UNSETTLED_MAX ((size_t)8 * KV_WINDOW)
@@ -22,16 +24,26 @@ struct attempt {
     struct buf shown;
 };
 
+struct backup__begun {
+    struct fs_volume_settings settings;
+    const char *flaw; /* why the volume stays unfinished, or NULL */
+    char *path;
+};
+
 static void settle_links(struct backup__copier *c);
 
 static bool is_in_place(const struct backup__copier *c) { return slice_eq(buf_slice(&c->from), buf_slice(&c->to)); }
+
+/* Such a copy gets narrowed permissions, and may lend its drafts. */
+static bool undeletes_in_place(const struct backup__copier *c) { return is_in_place(c) && !c->replaces; }
 
 /* ---- marks ---- */
 
 static void set_mark(struct backup__copier *c, struct backup__directory *dir, bool created)
 {
-    char text[sizeof "4294967295" CREATED_SUFFIX];
-    snprintf(text, sizeof text, "%" PRIu32 "%s", c->job->snapshot->id, created ? CREATED_SUFFIX : "");
+    char text[sizeof "4294967295" MARK_CREATED];
+    const char *suffix = dir->draft && dir->draft->is_lent ? MARK_LENT : MARK_CREATED;
+    snprintf(text, sizeof text, "%" PRIu32 "%s", c->job->snapshot->id, created ? suffix : "");
     backup__inode_change(
         dir->inode, &(struct kv_op){.code = KV_SETXATTR, .name = slice_str(UNFINISHED_XATTR), .data = slice_str(text)});
     dir->marked = true;
@@ -85,9 +97,11 @@ static void conclude_time(const struct backup__directory *dir)
 static void finish_volume(struct backup__copier *c, const struct backup__directory *dir)
 {
     const uint64_t id = backup__inode_number(dir->inode);
-    if (!backup__pipeline_drain(&c->pipeline) && !backup__copy_finish(c->job, id, dir->volume, "a restored volume"))
+    struct backup__begun *v = dir->volume;
+    if (!backup__pipeline_drain(&c->pipeline) && !backup__copy_finish(c->job, id, &v->settings, v->flaw, v->path))
         holds_release(c->job->holds, id);
-    free(dir->volume);
+    free(v->path);
+    free(v);
 }
 
 static void pop(struct backup__copier *c)
@@ -103,7 +117,7 @@ static void pop(struct backup__copier *c)
     }
     if (dir->draft) backup__inode_restore(dir->inode, &dir->draft->member, false);
     conclude_time(dir);
-    const bool keeps_mark = dir->volume && dir->volume->volume.unfinished;
+    const bool keeps_mark = dir->volume && dir->volume->flaw;
     if (dir->volume) finish_volume(c, dir);
     if (dir->marked && !keeps_mark && dir->draft) dir->draft->loses_mark = true;
     if (dir->marked && !keeps_mark && !dir->draft) backup__inode_conclude(dir->inode, &unmark);
@@ -122,6 +136,15 @@ static void merge_directory(struct backup__copier *c, const struct backup__membe
     backup__copier_current(c)->is_merged = true;
 }
 
+/* A service would start on the empty volume. A shared one with --no-snapshots is a cache, which may be empty. */
+static bool lacks_needed_files(const struct backup__member *member)
+{
+    struct fs_volume_settings settings;
+    if (!backup__member_is_excluded(member) || !member->attr.size) return false;
+    backup__member_settings(member, &settings);
+    return backup__member_is_unscheduled(member) || settings.volume.exclusive;
+}
+
 static void begin_volume(struct backup__copier *c, struct backup__directory *dir, const struct backup__member *member)
 {
     struct fs_volume_settings settings;
@@ -131,8 +154,10 @@ static void begin_volume(struct backup__copier *c, struct backup__directory *dir
         !backup__copy_volume(c->job, member, backup__inode_number(dir->inode), name, backup__text(&c->shown),
                              is_in_place(c), &settings))
         return;
-    dir->volume = xmalloc(sizeof settings);
-    *dir->volume = settings;
+    dir->volume = xmalloc(sizeof *dir->volume);
+    *dir->volume = (struct backup__begun){settings, .path = str_printf("%s", backup__text(&c->shown))};
+    if (backup__member_has_xattr(member, UNFINISHED_XATTR)) dir->volume->flaw = BACKUP_UNFINISHED_SNAPSHOT;
+    if (lacks_needed_files(member)) dir->volume->flaw = OMITTED_ADVICE;
     dir->sides.has_parity = settings.volume.parity;
 }
 
@@ -225,8 +250,8 @@ static struct backup__inode *copy_file(struct backup__copier *c, const struct ba
 static struct backup__inode *create(const struct backup__member *member, struct place at)
 {
     struct kv_op op = backup__creation(member, at.draft ? slice_str(at.draft->name.text) : name_at(at));
-    if (S_ISDIR(op.mode)) op.mode = S_IFDIR | DRAFT_MODE;
-    if (S_ISDIR(op.mode) && at.draft) op.uid = 0;
+    if (S_ISDIR(op.mode)) op.mode = S_IFDIR | FS_DRAFT_MODE;
+    if (S_ISDIR(op.mode) && at.draft && !at.draft->is_lent) op.uid = 0;
     struct backup__inode *inode = backup__inode_create(at.dir, &op, at.shown);
     if (at.draft) at.draft->inode = backup__inode_hold(inode);
     return inode;
@@ -254,6 +279,7 @@ void backup__copier_warn_of_omitted(struct backup__copier *c, const struct backu
 {
     const bool is_unscheduled = backup__member_is_unscheduled(member), is_empty = !found || !found->size;
     c->job->omitted += is_unscheduled && (member->attr.size || (c->replaces && !is_empty));
+    c->job->omitted += !is_unscheduled && !found && lacks_needed_files(member);
     backup__warn(c->job, PATH_FORMAT " %s, because %s", backup__text(&c->shown),
                  is_empty ? "is empty" : "stays as it is",
                  is_unscheduled ? "scheduled snapshots leave out this volume; name a manual one with --from"
@@ -263,6 +289,7 @@ void backup__copier_warn_of_omitted(struct backup__copier *c, const struct backu
 static void copy_directory(struct backup__copier *c, const struct backup__member *member)
 {
     const struct place at = new_place(c, member);
+    if (at.draft) at.draft->is_lent = undeletes_in_place(c) && backup__drafts_may_lend(c, member);
     struct backup__directory *dir = push(c, create(member, at), member);
     dir->is_new = true;
     dir->is_hidden |= at.draft != NULL;
@@ -428,8 +455,9 @@ static bool copy_parent(struct backup__copier *c, const struct fs_attr *found)
     tree.picks = NULL;
     SCOPED_BUF key = {0};
     kv_path_normalize(backup__text(&c->shown), &key);
-    backup__scan_open(&scan, c->job, tree, &key);
+    backup__scan_open_narrowing(&scan, c->job, tree, &key, undeletes_in_place(c));
     bool exists = backup__scan_next(&scan) && S_ISDIR(scan.member.attr.mode);
+    if (exists) backup__copier_narrow(c, &scan.member, found);
     if (exists && found) backup__copier_enter(c, &scan.member, found);
     if (exists && !found && is_admitted(c, &scan.member)) copy_directory(c, &scan.member);
     backup__scan_close(&scan);
@@ -487,7 +515,7 @@ void backup__copier_run(struct backup__copier *c, backup__copier_fn *visit)
     size_t parents = c->stack.n;
     c->top = parents + sizeof(struct backup__directory);
     c->tree.farthest = PICK_ANCESTOR;
-    backup__scan_open(&scan, c->job, c->tree, &c->from);
+    backup__scan_open_narrowing(&scan, c->job, c->tree, &c->from, undeletes_in_place(c));
     while (backup__scan_next(&scan)) {
         visit_member(c, &scan.member, visit);
         if (c->stack.n == parents) break; /* The top has not been entered. */
@@ -519,6 +547,7 @@ int backup__copier_close(struct backup__copier *c)
     backup__drafts_publish(c);
     backup__pipeline_finish(&c->pipeline);
     if (is_one_draft && c->job->err) c->job->changed = false;
+    backup__mention_narrowed(c->job, c->pending->narrowed);
     omap_free(c->parity_volumes);
     backup__merge_finish(&c->merge);
     backup__survivors_free(&c->survivors);

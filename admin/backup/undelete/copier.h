@@ -26,7 +26,7 @@ struct backup__draft {
     char *path;                   /* that it is to get */
     struct backup__member member; /* A directory gets these attributes last. */
     struct backup__inode *inode;  /* a reference to it */
-    bool loses_mark;
+    bool loses_mark, is_lent;
     struct backup__draft *next;
 };
 
@@ -36,16 +36,16 @@ struct backup__directory {
     int64_t mtime; /* in the snapshot */
     struct backup__sides sides;
     bool implicit;
-    bool is_new;                       /* It has no entries but those that this copier adds. */
-    bool is_append_only;               /* It allows no rename, so it gets no drafts. */
-    bool is_hidden;                    /* It is a draft or a clone, or is in one. */
-    struct backup__draft *draft;       /* if it is one */
-    bool sets_mtime;                   /* when it is closed */
-    bool is_merged;                    /* It has a level in copier.merge. */
-    bool may_have_user_mark;           /* from a run in a mount that this one completes */
-    bool awaits_mark;                  /* It is the top, and is marked before the first change. */
-    bool marked;                       /* with UNFINISHED_XATTR */
-    struct fs_volume_settings *volume; /* if this copy has begun it as one */
+    bool is_new;                  /* It has no entries but those that this copier adds. */
+    bool is_append_only;          /* It allows no rename, so it gets no drafts. */
+    bool is_hidden;               /* It is a draft or a clone, or is in one. */
+    struct backup__draft *draft;  /* if it is one */
+    bool sets_mtime;              /* when it is closed */
+    bool is_merged;               /* It has a level in copier.merge. */
+    bool may_have_user_mark;      /* from a run in a mount that this one completes */
+    bool awaits_mark;             /* It is the top, and is marked before the first change. */
+    bool marked;                  /* with UNFINISHED_XATTR */
+    struct backup__begun *volume; /* if this copy has begun it as one */
 };
 
 /* The work that a copier puts off, so that it need not wait for each reply. */
@@ -56,6 +56,7 @@ struct backup__pending {
     size_t draft_count;
     uint64_t run; /* a random suffix for them */
     bool has_named_draft;
+    uint64_t narrowed; /* the entries to mention at the end */
 };
 
 struct backup__copier {
@@ -110,13 +111,15 @@ void backup__copier_begin_change(struct backup__copier *c);
 void backup__drafts_discard_earlier(struct backup__copier *c, uint64_t parent);
 /* Does that, and returns the draft that the caller is to create for c->shown. */
 struct backup__draft *backup__drafts_add(struct backup__copier *c, uint64_t parent, struct slice name);
+/* Returns whether the directory c->shown of the snapshot and all those in it belong to one user, and are no volumes. */
+bool backup__drafts_may_lend(struct backup__copier *c, const struct backup__member *top);
 /* Gives all drafts their names, or discards them if the job has failed. All their changes must have been submitted. */
 void backup__drafts_publish(struct backup__copier *c);
 
 /* ---- undelete.c ---- */
 
 /* As backup_undelete(), with copier.clones. The top gets no protecting flags. */
-int backup__fill_clone(struct backup_job *job, const char *from, const char *to);
+int backup__fill_clone(struct backup_job *job, const struct backup_clone *clone, const char *to);
 
 /* ---- copier_borders.c ---- */
 
@@ -130,9 +133,14 @@ void backup__copier_copy_bytes(struct backup__copier *c, const struct backup__me
 
 /* ---- copier_guards.c ---- */
 
+/* Replaces the access ACL, or removes it if `acl` is empty. */
+void backup__member_set_acl(struct backup__member *member, struct slice acl);
 struct backup__guard backup__member_guard(const struct backup__member *member);
 /* The inode's number has the tag of its snapshot, if it is in one. */
 struct backup__guard backup__read_guard(struct backup_job *job, const struct fs_attr *attr);
+/* Gives the member its narrowed permissions, if it has any (KV_SCAN_NARROWED). `found` is the object at its path, or
+ * NULL. A finished directory keeps its own, and is compared with the snapshot's. */
+void backup__copier_narrow(struct backup__copier *c, struct backup__member *member, const struct fs_attr *found);
 /* Enters the directories above the top in c->merge. It changes nothing in the cluster. */
 void backup__copier_enter_parents(struct backup__copier *c);
 

@@ -6,6 +6,7 @@
 
 #include <stdlib.h>
 
+#include "admin/backup/marks.h"
 #include "admin/backup/remove.h"
 #include "base/format.h"
 
@@ -41,8 +42,9 @@ static void discard(struct backup_job *job, uint64_t parent, struct slice draft,
     struct slice above = slice_str(path);
     const struct backup__draft_name taken = backup__draft_name(kv_path_last(&above), io_random());
     const struct kv_op take = rename_op(parent, draft, slice_str(taken.text));
-    const bool is_marked = backup_unfinished(job, NULL, attr);
-    if (is_marked || (S_ISDIR(attr->mode) && backup__is_users_draft(attr))) {
+    const struct backup__mark mark = backup__read_mark(job, 0, attr);
+    const bool is_marked = mark.snapshot && !mark.is_lent;
+    if (mark.snapshot || (S_ISDIR(attr->mode) && backup__is_users_draft(attr))) {
         const bool is_taken = backup__call(job, &take, NULL) == 0 && number_of(job, parent, take.name2) == attr->ino;
         if (is_taken && !is_marked)
             backup__remove_as_owner(job, parent, take.name2, attr, path);
@@ -94,6 +96,21 @@ struct backup__draft *backup__drafts_add(struct backup__copier *c, uint64_t pare
                                     .next = c->pending->drafts};
     c->pending->draft_count++;
     return c->pending->drafts = draft;
+}
+
+bool backup__drafts_may_lend(struct backup__copier *c, const struct backup__member *top)
+{
+    struct backup__scan scan;
+    SCOPED_BUF key = {0};
+    bool may = top->attr.uid && !backup__member_is_volume(top);
+    if (!may || top->attr.nlink == 2) return may;
+    kv_path_normalize(backup__text(&c->shown), &key);
+    backup__scan_open(&scan, c->job, (struct backup__tree){.handle = c->tree.handle, .index = c->tree.index}, &key);
+    while (may && backup__scan_next(&scan))
+        may = !S_ISDIR(scan.member.attr.mode) ||
+              (scan.member.attr.uid == top->attr.uid && !backup__member_is_volume(&scan.member));
+    backup__scan_close(&scan);
+    return may;
 }
 
 static void submit(struct backup__copier *c, const struct backup__draft *d, uint64_t ino, struct kv_op op)

@@ -1,5 +1,34 @@
-/* copier_guards.c - reads the permissions of the directories above a copy, for the rules of merge.h. */
+/* copier_guards.c - reads the permissions of a copy, and of the directories above it for the rules of merge.h. */
 #include "admin/backup/undelete/copier.h"
+
+#include "admin/backup/marks.h"
+#include "fs/snapshots/narrowed.h"
+
+static bool is_access_acl(struct slice name) { return slice_eq(name, slice_str(FS_XATTR_ACL_ACCESS)); }
+static bool is_narrowed(struct slice name) { return slice_eq(name, slice_str(FS_NARROWED_XATTR)); }
+
+void backup__member_set_acl(struct backup__member *member, struct slice acl)
+{
+    backup__member_remove_xattrs(member, is_access_acl);
+    if (acl.n) backup__member_add_xattr(member, slice_str(FS_XATTR_ACL_ACCESS), acl);
+}
+
+void backup__copier_narrow(struct backup__copier *c, struct backup__member *member, const struct fs_attr *found)
+{
+    struct slice value;
+    struct fs_rights rights;
+    if (!backup__member_get_xattr(member, FS_NARROWED_XATTR, &value)) return;
+    if (!fs_rights_decode(value, &rights)) backup__restore_failed(c->job, QE_FRAME, backup__text(&c->shown));
+    backup__member_remove_xattrs(member, is_narrowed);
+    if (found && S_ISDIR(found->mode) && !backup__looks_unfinished(&member->attr, found) &&
+        !backup__read_mark(c->job, 0, found).created)
+        return;
+    member->attr.mode = (member->attr.mode & S_IFMT) | (rights.mode & ALLPERMS);
+    member->attr.uid = rights.uid;
+    member->attr.gid = rights.gid;
+    backup__member_set_acl(member, slice_of(rights.acl, rights.acl_bytes));
+    c->pending->narrowed += !found;
+}
 
 struct backup__guard backup__member_guard(const struct backup__member *member)
 {

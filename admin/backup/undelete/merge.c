@@ -200,3 +200,10 @@ void backup__merge_finish(struct backup__merge *m)
     buf_free(&m->levels);
     buf_free(&m->first_path);
 }
+
+void backup__mention_narrowed(struct backup_job *job, uint64_t count)
+{
+    if (!count || job->err || !job->warn) return;
+    backup__warn(job, "%" PRIu64 " %s fewer permissions than in the snapshot, because access was withdrawn later",
+                 count, count == 1 ? "entry has" : "entries have");
+}

@@ -45,5 +45,7 @@ bool backup__merge_may_fill(struct backup__merge *m, const char *path);
 bool backup__merge_admits(struct backup__merge *m, const char *path, struct backup__guard entry);
 /* Frees the state, and makes the job fail if an entry has not been admitted. */
 void backup__merge_finish(struct backup__merge *m);
+/* Warns that so many entries have been restored with narrowed permissions (fs/snapshots/narrowed.h). */
+void backup__mention_narrowed(struct backup_job *job, uint64_t count);
 
 #endif

@@ -18,6 +18,7 @@
 #include "admin/backup/undelete/mounted_tasks.h"
 #include "base/format.h"
 #include "fs/accounts/marks.h"
+#include "fs/snapshots/narrowed.h"
 #include "util/listing.h"
 
 struct copy {
@@ -29,6 +30,7 @@ struct copy {
     struct omap *copying;             /* such inodes whose first copy is an unfinished task */
     struct mounted__tasks *tasks;
     int top; /* the target if it is an open directory, and otherwise -1 */
+    uint64_t narrowed;
     bool marked;
     bool resuming; /* An earlier run has left its mark on the target. */
 };
@@ -49,7 +51,7 @@ struct task {
     struct copy *copy;
     struct entry entry; /* with strings of its own */
     int err;
-    bool same_group, is_linked;
+    bool same_group, is_linked, is_narrowed;
     struct buf first; /* the place of the copy of another name */
     /* These are for a directory. */
     struct listing from;
@@ -61,13 +63,17 @@ static int result_of(long returned) { return returned < 0 ? -errno : 0; }
 
 /* ---- attributes ---- */
 
+static int remove_inherited(int to, const char *name)
+{
+    return fgetxattr(to, name, NULL, 0) < 0 ? 0 : result_of(fremovexattr(to, name));
+}
+
 static int copy_xattr(int from, int to, const char *name)
 {
     char value[FS_XATTR_VALUE_MAX];
     ssize_t size = mounted__get_xattr(from, name, value, sizeof value);
     if (size >= 0) return result_of(fsetxattr(to, name, value, (size_t)size, 0));
-    if (errno != ENODATA) return -errno;
-    return fgetxattr(to, name, NULL, 0) < 0 ? 0 : result_of(fremovexattr(to, name)); /* It has been inherited. */
+    return errno == ENODATA ? remove_inherited(to, name) : -errno;
 }
 
 static int copy_user_xattrs(int from, int to)
@@ -89,21 +95,46 @@ static mode_t mode_of_copy(const struct stat *st, bool same_group)
     return same_group ? mode : mode & (~(mode_t)(S_ISGID | S_IRWXG) | (mode & S_IRWXO) << 3);
 }
 
-static void count(struct copy *c, const struct stat *st, bool same_group)
+static void count(const struct task *t)
 {
-    c->job->progress.entries++;
-    c->job->copy.adopted += !same_group || st->st_uid != geteuid();
+    struct backup_job *job = t->copy->job;
+    job->progress.entries++;
+    job->copy.adopted += !t->same_group || t->entry.st.st_uid != geteuid();
+    t->copy->narrowed += t->is_narrowed;
+}
+
+/* Gives the entry its narrowed mode and group, if it has any. A mount or leader of 0.14.0 does not know them. */
+static int narrow(struct task *t, int from, struct fs_rights *rights)
+{
+    uint8_t value[FS_RIGHTS_BYTES_MAX];
+    if (S_ISFIFO(t->entry.st.st_mode)) return 0; /* It has no contents, and the mount does not track its name. */
+    const ssize_t size = mounted__get_xattr(from, FS_NARROWED_XATTR, value, sizeof value);
+    if (size < 0) return errno == ENODATA || errno == EOPNOTSUPP || errno == ERANGE || errno == EINVAL ? 0 : -errno;
+    if (!fs_rights_decode(slice_of(value, (size_t)size), rights)) return -EPROTO;
+    t->entry.st.st_mode = rights->mode;
+    t->entry.st.st_gid = rights->gid;
+    t->is_narrowed = true;
+    return 0;
+}
+
+static int set_acl(int to, const struct fs_rights *rights)
+{
+    if (rights->acl_bytes) return result_of(fsetxattr(to, FS_XATTR_ACL_ACCESS, rights->acl, rights->acl_bytes, 0));
+    return remove_inherited(to, FS_XATTR_ACL_ACCESS);
 }
 
 /* The mode comes last, because it opens the object to other users. */
 static int copy_attributes(struct task *t, int from, int to)
 {
     const struct stat *st = &t->entry.st;
+    struct fs_rights rights = {0};
+    int err = narrow(t, from, &rights);
+    if (err) return err;
     const bool same_group = t->same_group = fchown(to, (uid_t)-1, st->st_gid) == 0;
-    int err = same_group || errno == EPERM || errno == EINVAL ? copy_user_xattrs(from, to) : -errno;
+    err = same_group || errno == EPERM || errno == EINVAL ? copy_user_xattrs(from, to) : -errno;
     if (!err && S_ISDIR(st->st_mode)) err = copy_xattr(from, to, FS_XATTR_ACL_DEFAULT);
     if (!err) err = result_of(futimens(to, (struct timespec[]){st->st_atim, st->st_mtim}));
-    if (!err) err = copy_xattr(from, to, FS_XATTR_ACL_ACCESS);
+    if (!err) err = t->is_narrowed ? set_acl(to, &rights) : copy_xattr(from, to, FS_XATTR_ACL_ACCESS);
     if (!err) err = result_of(fchmod(to, mode_of_copy(st, same_group)));
     return err;
 }
@@ -121,7 +152,7 @@ static void mark(struct copy *c)
 /* A directory is created in place if its parent is append-only. Release 0.13.0 has created all of them so. */
 static bool is_left_in_place(const struct stat *st)
 {
-    return st->st_uid == geteuid() && (st->st_mode & ~(mode_t)S_ISGID) == (S_IFDIR | DRAFT_MODE);
+    return st->st_uid == geteuid() && (st->st_mode & ~(mode_t)S_ISGID) == (S_IFDIR | FS_DRAFT_MODE);
 }
 
 /* ---- files ---- */
@@ -261,7 +292,7 @@ static void finish_leaf(struct mounted__task *base)
     c->job->progress.entries += t->is_linked;
     c->job->changed |= !t->err && !t->entry.draft_end;
     if (!t->err && !t->is_linked) {
-        count(c, &t->entry.st, t->same_group);
+        count(t);
         remember_link(c, &t->entry);
     }
     task_end(t);
@@ -371,7 +402,7 @@ static void finish_directory(struct mounted__task *base)
     const struct timespec atime = t->entry.st.st_atim;
     if (is_draft(&t->entry)) t->entry.st.st_atim = (struct timespec){.tv_nsec = DRAFT_ATIME};
     if (!failed && t->unfinished) t->err = copy_attributes(t, t->from.fd, t->to);
-    if (!failed && t->unfinished && !t->err) count(c, &t->entry.st, t->same_group);
+    if (!failed && t->unfinished && !t->err) count(t);
     if (is_draft(&t->entry)) finish_draft(t, atime);
     if (is_top) c->top = -1;
     close(t->to);
@@ -394,6 +425,7 @@ static void fill_directory(struct copy *c, const struct entry *e, struct listing
     if (is_top) c->top = to;
     if (is_top) c->resuming = fgetxattr(to, FS_USER_MARK, NULL, 0) >= 0;
     if (t->unfinished) mark(c);
+    if (exists && !(e->route && e->route[0])) mounted__drafts_discard_lent(to, NULL);
     if (t->unfinished && c->survivors && e->st.st_uid != geteuid()) fsetxattr(to, STAND_IN_XATTR, "", 0, 0);
     t->err = visit_children(c, e, &t->from, to, is_own && !exists);
     backup__merge_leave(&c->merge);
@@ -411,8 +443,9 @@ static int copy_directory(struct copy *c, struct entry *e, bool exists)
     if (!exists && !e->draft_end && mounted__takes_drafts(e->to_dir)) e->draft_end = strlen(e->path);
     const char *name = is_draft(e) ? draft.text : e->to;
     if (!err && is_draft(e)) err = mounted__draft_discard(e->to_dir, e->to);
+    if (!err && e->route) mounted__drafts_discard_lent(e->to_dir, e->to);
     if (exists && (c->resuming || e->route)) mounted__draft_discard(e->to_dir, e->to);
-    if (!err && !exists) err = result_of(mkdirat(e->to_dir, name, DRAFT_MODE));
+    if (!err && !exists) err = result_of(mkdirat(e->to_dir, name, FS_DRAFT_MODE));
     const int to = err ? -1 : openat(e->to_dir, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     if (!err) err = result_of(to);
     if (from.fd >= 0 && is_draft(e) && (err == -EEXIST || err == -ENOENT)) fail_as_loser(c->job, e->path);
@@ -555,6 +588,7 @@ int mounted_undelete(struct backup_job *job, const struct mounted_versions *all,
     to[strlen(to) - route] = '\0';
     visit_first(&c, from, to, target + strlen(to), in_place);
     umask(mask);
+    backup__mention_narrowed(job, c.narrowed);
     backup__merge_finish(&c.merge);
     mounted__links_free(c.survivors);
     omap_free(c.links);

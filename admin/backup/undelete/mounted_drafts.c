@@ -8,7 +8,8 @@
 
 #include "util/listing.h"
 
-#define DISCARDED (UINT64_C(1) << 32) /* added to the suffix */
+#define DISCARDED        (UINT64_C(1) << 32) /* added to the suffix */
+#define DISCARDED_DIGITS 9
 
 struct backup__draft_name mounted__draft_name(const char *name)
 {
@@ -43,16 +44,31 @@ static int remove_tree(int dir, const char *name)
 }
 
 /* The draft loses its name first, so that a run which is still filling it cannot publish what is left of it. */
-int mounted__draft_discard(int dir, const char *name)
+static int discard(int dir, const char *draft)
 {
     struct stat st;
-    const struct backup__draft_name draft = mounted__draft_name(name),
-                                    taken = backup__draft_name(slice_str(name), DISCARDED + geteuid());
+    struct backup__draft_name taken = backup__draft_name(slice_str(""), DISCARDED + geteuid());
+    memcpy(taken.text, draft, DRAFT_STEM_BYTES);
     const int err = remove_tree(dir, taken.text);
-    if (err || fstatat(dir, draft.text, &st, AT_SYMLINK_NOFOLLOW)) return err || errno == ENOENT ? err : -errno;
+    if (err || fstatat(dir, draft, &st, AT_SYMLINK_NOFOLLOW)) return err || errno == ENOENT ? err : -errno;
     if (st.st_uid != geteuid() || !S_ISDIR(st.st_mode)) return -EPERM;
-    if (renameat(dir, draft.text, dir, taken.text)) return errno == ENOTEMPTY ? -EEXIST : unless_raced(-errno);
+    if (renameat(dir, draft, dir, taken.text)) return errno == ENOTEMPTY ? -EEXIST : unless_raced(-errno);
     return remove_tree(dir, taken.text);
+}
+
+int mounted__draft_discard(int dir, const char *name) { return discard(dir, mounted__draft_name(name).text); }
+
+/* The suffixes of the user's own drafts are shorter than a random one. */
+void mounted__drafts_discard_lent(int dir, const char *name)
+{
+    struct stat st;
+    if (fstat(dir, &st) || st.st_nlink == 2) return;
+    const struct backup__draft_name wanted = mounted__draft_name(name ? name : "");
+    LISTING_AT(list, dir, ".", 0);
+    while (listing_next(&list))
+        if (backup__is_draft(slice_str(list.name)) && strlen(list.name) > DRAFT_STEM_BYTES + DISCARDED_DIGITS &&
+            (!name || strncmp(list.name, wanted.text, DRAFT_STEM_BYTES) == 0))
+            discard(dir, list.name);
 }
 
 static bool is_named(int dir, const char *name, int fd)

@@ -67,6 +67,7 @@ static void restore_object(struct backup__copier *c, struct backup__member *memb
 {
     struct fs_attr found;
     int err = backup__copier_look_up(c, name, &found);
+    backup__copier_narrow(c, member, err ? NULL : &found);
     /* Somebody may have created the object since an earlier run began its draft. */
     if (!err && name.n && found.ino != member->attr.ino && !c->clones && (c->resuming || !member->path.n))
         backup__drafts_discard_earlier(c, backup__inode_number(backup__copier_current(c)->inode));
@@ -137,12 +138,21 @@ static void clone_object(struct backup__copier *c, struct backup__member *member
     restore_object(c, member, name);
 }
 
-int backup__fill_clone(struct backup_job *job, const char *from, const char *to)
+static void clone_privately(struct backup__copier *c, struct backup__member *member, struct slice name)
+{
+    if (member->path.n == 0) {
+        member->attr.mode = (member->attr.mode & ~(uint32_t)ACCESSPERMS) | S_IRWXU;
+        backup__member_set_acl(member, (struct slice){0});
+    }
+    clone_object(c, member, name);
+}
+
+int backup__fill_clone(struct backup_job *job, const struct backup_clone *clone, const char *to)
 {
     struct backup__copier copier;
-    if (backup__copier_open(&copier, job, from, to) == 0) {
+    if (backup__copier_open(&copier, job, clone->source, to) == 0) {
         copier.clones = true;
-        backup__copier_run(&copier, clone_object);
+        backup__copier_run(&copier, clone->is_private ? clone_privately : clone_object);
     }
     return backup__copier_close(&copier);
 }

@@ -11,6 +11,8 @@
 #include "kv/server/space/quotas.h"
 #include "kv/server/watches/watch.h"
 #include "kv/space/place.h"
+#include "base/scoped.h"
+#include "kv/store/snapshots/drafts.h"
 #include "kv/store/cluster/cleared.h"
 #include "kv/store/snapshots/named.h"
 #include "kv/store/space/copies.h"
@@ -312,6 +314,20 @@ static void volume_service(const struct kv_server *s, uint64_t volume, struct bu
     buf_free(&service);
 }
 
+static bool is_connected(void *server, uint64_t session) { return connection_of_mount(server, session) != NULL; }
+
+static void drafts(struct kv_server *s, struct buf *out)
+{
+    SCOPED_BUF path = {0};
+    put_u8(&path, '/');
+    const bool judges = s->leading && s->store->site == KV_SITE_PRIMARY;
+    const uint32_t count = judges ? kv__drafts_abandoned(s->store, is_connected, s, &path) : 0;
+    if (!count) return;
+    STATUS_PUT(out, abandoned_drafts, count);
+    buf_printf(out, "%s ", STATUS_KEY(abandoned_draft));
+    hex_line(out, buf_slice(&path));
+}
+
 static void volumes(struct kv_server *s, struct buf *out)
 {
     const struct fs *fs = &s->store->fs;
@@ -416,6 +432,7 @@ void kv_server_status(struct kv_server *s, struct buf *out)
     contents(s, out);
     kv__memory_status(s, out);
     volumes(s, out);
+    drafts(s, out);
     kv__quotas_status(s, out);
     kv__clients_status(s, out);
     kv__standby_status(s, out);

@@ -61,3 +61,42 @@ refute test -e "$latest/db"
 grep -qx orders "$first/db/.snapshots/$name/table"
 expect 1 "Stale file handle" as_user cat "$first/db/.snapshots/$name/secret"
 only_root_reads_wages "Stale file handle|Permission denied"
+
+say "the listed path leads to them when no copy has the volume, and a new volume has its place"
+on home volume create /db --exclusive
+echo new >home/mnt/db/table
+on home snapshot schedule --volume /db --daily 3
+copy home vault
+newest=$(readlink vault/mnt/latest)
+for old in vault/mnt/*; do
+    [[ $old == */latest || $old == */"$newest" ]] || on vault snapshot delete "${old##*/}"
+done
+listed=$(on vault snapshot list | sed -n 's|^\(/.deleted-volume-[0-9]*/db\): 1 snapshot.*|\1|p')
+expect 0 "$name" on vault snapshot list --volume "$listed"
+id=${listed//[^0-9]/}
+expect 0 "$name" on vault snapshot list --volume "/../volume-$id"
+table_of() { on vault backup -q "$@" - | tar -xO table; }
+expect 0 '^orders$' table_of --snapshot "$name" --path "$listed"
+expect 0 '^orders$' table_of --path "$listed/.snapshots/$name"
+expect 0 '^new$' table_of --snapshot "$(ls "$latest/db/.snapshots")" --path /db
+for wrong in "${listed%/db}" "$listed/missing" "${listed}2" "${listed/-volume-/-volume-0}" /.deleted-volume-1/db; do
+    expect 1 "" on vault backup -q --snapshot "$name" --path "$wrong" wrong.tar
+done
+mkdir past
+"$QFS" mount -o "snapshot=$name" --pidfile "$WORK/past.pid" "$V:$listed" past
+grep -qx orders past/table
+expect 1 "Permission denied" as_user cat past/table
+expect 2 "Permission denied" as_user ls past
+umount past
+
+say "after a promotion, they can be cloned, and the clone is private"
+on home standby demote
+on vault standby promote
+expect 4 "with --from" on vault volume clone "$listed" /restored
+expect 0 "mode 700" on vault volume clone "$listed" /restored --from "$name"
+grep -qx orders vault/mnt/restored/table
+expect 1 "Permission denied" as_user cat vault/mnt/restored/secret
+refute test -e vault/mnt/restored/.snapshots/"$name"/table
+expect 0 '^false$' jq '.volumes[] | select(.path == "/restored").scheduled_snapshots' < <(on vault volume list --json)
+on vault snapshot delete --all --volume "$listed"
+refute grep -F "$listed" < <(on vault snapshot list)

@@ -1099,7 +1099,7 @@ static void undelete_discards_a_users_draft_but_no_directory_of_another_in_it(vo
 {
     const struct backup__draft_name draft = backup__draft_name(slice_str("copy"), OWNER);
     const struct fs_snapshot snapshot = start_world(1);
-    const uint64_t above = ino_of("above"), dir = make(above, draft.text, S_IFDIR | DRAFT_MODE);
+    const uint64_t above = ino_of("above"), dir = make(above, draft.text, S_IFDIR | FS_DRAFT_MODE);
     const uint64_t own = make_file(make(dir, "own", S_IFDIR | 0500), "file"), foreign = make(dir, "d", S_IFDIR | 0777);
     const uint64_t kept = make_file(foreign, "file");
     change((struct kv_op){.code = KV_SETATTR, .ino = foreign, .flags = FS_SET_UID, .uid = OWNER + 1});

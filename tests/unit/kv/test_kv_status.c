@@ -126,7 +126,7 @@ static void numbered_lines_become_rows(void **state)
 static void a_leader_writes_exactly_the_declared_fields(void **state)
 {
     static const char conditional[] =
-        " hostname http_error last_day_ends last_day_in_the_way last_day_snapshot "
+        " abandoned_draft abandoned_drafts hostname http_error last_day_ends last_day_in_the_way last_day_snapshot "
         "machine_dir machine_key map_limit map_owners map_snapshot_bytes "
         "memory_available memory_budget memory_limit memory_low mount_revoked promotion_keeps scrub_due "
         "scrub_interval_seconds shortage_disk site standby_lag_seconds started tls_ca tls_expires tls_name ";
