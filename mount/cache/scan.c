@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 
 #define SCAN_MISSES       3u /* So many children that miss within SCAN_NS indicate a scan. */
+#define SCATTERED_LEVELS  3u /* The miss of a change also counts for so many directories above its own. */
 #define SCAN_NS           (200 * NS_PER_MS)
 #define PAUSE_NS          (2 * NS_PER_S)
 #define WINDOW_MIN        8u
@@ -425,8 +426,22 @@ void cache__scan_note(const struct footprint *f, const struct kv_op *op)
     if (uses_child && e->scan.guessed[kind_of(op)]) use_guess(f->cache, op, e);
 }
 
+/* git and patch change a few files in each of many directories, and list none. Their misses count for the directories
+ * above too, which makes those walked. Looking ahead still stays below a spanned one. */
+static void note_scattered_change(struct cache *c, struct entry *dir)
+{
+    struct entry *path[SCATTERED_LEVELS + 1] = {dir};
+    for (unsigned up = 1; up <= SCATTERED_LEVELS && (path[up] = cache__find(c, path[up - 1]->parent)); up++) {
+        if (cache__burst(&path[up]->demand.child_misses, c->now, SCAN_NS) < SCAN_MISSES) continue;
+        note_activity(c);
+        for (unsigned i = 0; i <= up; i++) path[i]->scan.walked_period = c->scans.period;
+        return;
+    }
+}
+
 void cache__scan_missed(struct cache *c, const struct kv_op *op, struct entry *dir, struct entry *e)
 {
+    if (changes_trees(op)) note_scattered_change(c, dir);
     bool follows_listing = (op->code == KV_LOOKUP || changes_trees(op)) && is_listed(c, dir);
     bool bursts = cache__burst(&dir->demand.child_misses, c->now, SCAN_NS) >= SCAN_MISSES;
     if (op->code != KV_LOOKUP && !kv_is_change(op->code)) return;

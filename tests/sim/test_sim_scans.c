@@ -471,12 +471,36 @@ static void a_delayed_reply_survives_its_leader(void **state)
     rig_stop(&r);
 }
 
+/* Removes two files in each directory, as `git checkout` does, long after they were leased for reading. */
+static void scattered_changes_need_few_waits(void **state)
+{
+    enum { DIRECTORIES = 100, FILES = 10 };
+    struct rig r;
+    uint64_t dirs[DIRECTORIES];
+    const uint64_t top = start(&r, true, ROOMY, SHAPE(DIRECTORIES, FILES));
+    const uint64_t other = rig_make(&r.kv, FS_ROOT_INO, "other", S_IFDIR);
+    struct walk w = {.party = &r.a};
+    rig_warm(&r.a, FS_ROOT_INO, "top");
+    rig_warm(&r.a, FS_ROOT_INO, "other");
+    for (unsigned i = 0; i < DIRECTORIES; i++) {
+        dirs[i] = rig_warm(&r.a, top, scattered(i));
+        for (unsigned k = 0; k < FILES; k++) rig_warm(&r.a, dirs[i], scattered(k));
+    }
+    sim_sleep(r.cluster, 3000);
+    for (unsigned i = 0; i < DIRECTORIES; i++)
+        for (unsigned k = 0; k < FILES; k += FILES / 2) call(&w, named(KV_UNLINK, dirs[i], scattered(k)));
+    assert_in_range(w.waits, 1, DIRECTORIES / 2);
+    assert_int_equal(cache__find(r.a.cache, other)->level, KV_LEASE_SHARED);
+    rig_stop(&r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_large_directory_needs_few_waits),
         cmocka_unit_test(a_directory_with_more_files_than_leases_needs_few_waits),
         cmocka_unit_test(a_wide_tree_needs_few_waits),
+        cmocka_unit_test(scattered_changes_need_few_waits),
         cmocka_unit_test(a_deep_tree_needs_few_waits),
         cmocka_unit_test(a_tree_of_full_directories_needs_few_waits),
         cmocka_unit_test(a_listing_larger_than_the_cache_needs_few_waits),
