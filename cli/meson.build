@@ -67,6 +67,7 @@ cli_sources = files(
   'mr/mr_identity.c',
   'mr/mr_lab.c',
   'mr/mr_options.c',
+  'mr/mr_pipes.c',
   'mr/revocations.c',
   'mr/ssh_names.c',
   'names.c',

@@ -42,9 +42,7 @@ sort. With only *--where* or *--columns*, it copies the selected rows in their o
 
 *--missing* _LIST_
 	Read cells with one of these texts as empty, as in *--missing NA,-*. An item _COLUMN_=_TEXT_ applies to that column
-	alone. Use that form for a key, such as a column of *--by*. For example, *--by country --missing NA* fails if a
-	country is NA, which may be Namibia. Write *--missing price=NA* or *--missing country=NA* to say which column you
-	mean. Put a text that has an equals sign in double quotes.
+	alone. A key needs that form, because the country NA may be Namibia. Put a text that has an equals sign in double quotes.
 
 *--csv-escape* _C_
 	The character that escapes a quote inside CSV quotes.
@@ -69,7 +67,7 @@ sort. With only *--where* or *--columns*, it copies the selected rows in their o
 
 *--by* _COLUMN_,...
 	The columns that define a group, by name or number. Without it, the result is one row of totals.
-	*minute:*, *hour:*, *day:* or *month:* before a column groups by that period; see *Periods*.
+	A prefix such as *day:* groups by a period; see *Periods*.
 
 *--compute* _FIGURE_,...
 	*count* is the number of rows, and the default. *count*:_COLUMN_ counts the cells that are not empty, and
@@ -105,11 +103,12 @@ unreadable, each input row that matches its row counts as bad.
 
 ## Periods
 
-Periods are in UTC, and are written as 2024-05-31T06:15, 2024-05-31T06:00, 2024-05-31 and 2024-05.
-If the date and the time of day have adjacent columns, name a range, as in hour:day..time or hour:1..2.
+The periods *minute:*, *hour:*, *day:*, *week:*, *month:* and *year:* are written as 2024-05-31T06:15, 2024-05-31T06:00,
+2024-05-31, 2024-W22, 2024-05 and 2024. Weeks are those of ISO 8601. A period is in UTC unless a zone follows its column,
+as in *--by day:ts@Europe/Paris*.
 
-If the table has a column whose name really is hour:ts, *--by hour:ts* means that column, and no period. In JSON
-Lines, the job looks for such a name only in the first MiB of the input. Put the name in double quotes to be certain.
+If the date and the time of day have adjacent columns, name a range, as in hour:day..time or hour:1..2. If a column's own
+name is hour:ts, put it in double quotes.
 
 # SORTED GROUPS
 
@@ -147,9 +146,8 @@ or a row, except in an anti join without *--header*.
 
 Both tables may have any size, but the join is faster if the other one fits into three quarters of *--memory*.
 
-A join after *--then* reads the result of the job before it. If a built-in program has written that result, or if it
-is CSV output, the join already knows its format. Options such as *--input-format* then describe only the table of
-*--with*. Otherwise they describe both tables.
+After *--then*, a join knows the format of CSV output, and of a table that a built-in program has written. Options such
+as *--input-format* then describe only the table of *--with*.
 
 # READING TABLES
 
@@ -181,8 +179,8 @@ A bad row fails a job that uses columns, unless *--skip-bad* leaves it out.
 :  The row is bad; see *--fill-rows* and *--comment*.
 |  A separator after the last column
 :  It is ignored if every row has one.
-|  A last row with a label such as Total
-:  It is bad if the job or its chain could add it to other rows, or if it could displace a row within *--limit*.
+|  A last row with a number and a label such as Total, in CSV or below a header
+:  The row is bad. It is data if its column has the type text, or has that label in the 1,000 rows before it.
 |  A NUL, or a used cell that is not UTF-8 or not the number or time that the job needs
 :  The row is bad.
 |  A blank line, or an empty row of a spreadsheet
@@ -202,11 +200,12 @@ A bad row fails a job that uses columns, unless *--skip-bad* leaves it out.
 *strptime*(3), except %Z, %n, %t and weeks, and %s must stand alone. After a point, comma or colon, %f reads a fraction of
 a second, which a cell may omit. If the format has a day or month but no year, the year follows it after an @.
 
-A cell must have all four digits of %Y, and both digits of conversions that touch, as in %m%d. A period needs a
-_FORMAT_ that has its day or month.
+A cell must be what the format prints for its time. It may differ in letter case and spaces, and in a leading zero
+between separators.
 
-A _ZONE_ is a name from /usr/share/zoneinfo, which each host must have. A row is bad if the clocks of that zone skip or
-repeat its time. Periods are still in UTC, and so is the value of a condition unless it is written like the cells.
+A _ZONE_ is a name from /usr/share/zoneinfo, which each host must have. It also applies to the value of a condition. A row
+is bad if the clocks skip its time. If they repeat it, the job fails where that may change the result. To choose one of the
+two times, add @earlier or @later after the zone.
 
 A key is printed in one spelling. For example, 5.0 and 5e0 become 5, and the format %m/%d/%Y prints 1/2/2024 as
 01/02/2024. A time without a _FORMAT_ becomes 2024-05-31T06:15:00Z, or only its date at midnight.
@@ -237,13 +236,9 @@ After a mapper of your own, a type applies only to *--sort-key*, and _COLUMN_ is
 
 ## Chains
 
-If a job after *--then* is built in and selects columns, it takes these from the job before it:
-
-- the format of the rows, if that job has copied them;
-- the header, if the later job names a column;
-- the type of each column that was copied or is a key.
-
-It takes none of them if it has its own *--input-format* or *--field-separator*.
+If a job after *--then* is built in and selects columns, it reads them as the job before it wrote them. Each column that
+was copied, or is a key, a minimum or a maximum, keeps its type. The job gets the header if it names a column. Its own
+*--input-format*, *--field-separator* and *--type* take precedence.
 
 ## JSON Lines
 
@@ -255,8 +250,7 @@ writes. Null and absent members are empty. A string such as "12.5" counts as a n
 
 A line is bad if it is not one valid object, has one of the job's paths twice, or nests more than 256 levels.
 If no line has one of the job's paths, the job fails, because the path is probably mistyped. If the path may
-really be absent, add *--where* _PATH_*!=*. That selects the lines that have the path, and the job then only warns if
-there are none. It also only warns if your conditions on other paths have dropped every row. Convert an array or
+be absent, select the lines that have it with *--where* _PATH_*!=*. Convert an array or
 indented JSON with *jq -c*.
 
 A summary reads JSON Lines directly. A filter or a sort writes whole lines of JSON. With *--columns*, a built-in
@@ -277,7 +271,7 @@ applies to the input. Quote it for the shell, and put a name that contains an op
 |  town=
 :  Only an empty cell matches.
 |  n=5, without a *--type*
-:  The cell 5e+00 matches. 5.0 or 5e0 fails the job, unless another condition drops the row.
+:  A cell such as 5.0 fails the job. To compare numbers, add *--type n=number*.
 |  n<5, and likewise <=, > and >=
 :  It compares numbers or *Times*, or by the *--type*. An empty cell fails it.
 |  n<5 with other text
@@ -317,9 +311,8 @@ field. In other tables, give the range of columns, as in *--sort-key day,time:t*
 
 ## Sort keys
 
-With the mappers sort and identity, *--sort-key* takes _NAME_[,_NAME_][:_OPTS_]. If the header has a column named 2
-in another position, the key 2 is ambiguous, and is refused. Write 2,2 for the second column, or 2:r to sort by the
-named one in reverse.
+With the mappers sort and identity, *--sort-key* takes _NAME_[,_NAME_][:_OPTS_]. If a column is named 2, write 2,2
+for the second column, and 2:r for the named one in reverse.
 
 Without options or with r alone, a column sorts by its *--type*. Without a type, the cells of a named column or
 of a field of JSON Lines decide the order:
@@ -331,7 +324,7 @@ of a field of JSON Lines decide the order:
 |  Only text
 :  It sorts in byte order.
 |  Several of these kinds or currency signs, or two different cells such as 9 kg, (500) or 12/31/2023
-:  The job fails, and names a *--type*.
+:  The job fails, and names the remedy, such as *--missing* or a *--type*.
 |  Empty cells
 :  They come last, also with r.
 
@@ -352,7 +345,7 @@ assumption:
 If the job cannot tell which separator or which header line is meant, it fails and shows both candidates. If files
 have different separators, the rows that the job copies to its output all get the separator of the first file.
 
-Without a column name, only blank lines and *sep=* may precede the header.
+Without a column name, only blank lines and *sep=* may precede the header. A title fails the job.
 
 ## Numbers
 
@@ -384,8 +377,7 @@ cells and the header of the input. The lines of other programs are divided at TA
 TABs if it has one, and is otherwise a row of CSV.
 
 A cell that starts with =, +, - or @ and is no number gets an apostrophe in front, so that a spreadsheet shows it as
-text. In a chain, a later sort or filter ignores that apostrophe when it compares cells, and keeps it in its output.
-A shell command at the end of the chain gets the cells with the apostrophe.
+text. In a chain, only the final result has these apostrophes, but a command at its end also reads them.
 
 ## The account of rows
 

@@ -61,13 +61,13 @@ or trouble that the job has overcome.
 # JOB OPTIONS
 
 *--input* _FILES_...
-	Files, patterns or directories.
+	Files, patterns or directories. The name *-* is stdin; see *Pipes*.
 
 *--include* _PATTERN_, *--exclude* _PATTERN_, *--files-from* _FILE_
 	See *Selecting files*.
 
 *--output* _DIR_
-	The output directory, which appears when the job is complete.
+	The output directory, which appears when the job is complete. The name *-* prints the result instead.
 
 *--app* _APP_
 	Use the mapper, reducer and combiner of one application.
@@ -102,7 +102,8 @@ or trouble that the job has overcome.
 	In a chain, give the option to each job that needs it.
 
 *--resume* _JOB_
-	Continue a job whose coordinator has stopped. For a finished job, it fails if the output is gone.
+	Continue a job whose coordinator has stopped. For a finished job, it fails if the output is gone, or if _JOB_ is
+	an output for which a later run has been started.
 
 *--standby*
 	With *--resume*, wait and take over when the coordinator stops.
@@ -254,8 +255,8 @@ Tasks use the job's umask on every host. Their output gets the job's user and gr
 not.
 
 Workers may join and leave at any time. A worker that you start with the coordinator's address, instead of the job's
-name, needs all files at the same paths as the coordinator. A worker that loses its coordinator waits for a new one, by
-default for a minute. That is six times *--worker-timeout*.
+name, needs all files at the same paths as the coordinator. A worker that loses its coordinator waits for a new one for
+six times *--worker-timeout*.
 
 # PROGRAMS
 
@@ -290,8 +291,7 @@ In a pattern, \*\* matches any number of directories. Symbolic links are followe
 
 In directories and patterns, the job skips names that begin with . or \_, and warns of them. Directories such as
 \_day=1 are partitions, and are read. The job also skips its own results and those of its earlier runs. To read something
-that would be skipped, name it with *--input*. The job refuses to read its own output beside other inputs, and explains how
-to allow that.
+that would be skipped, name it with *--input*. The job refuses to read its own output beside other inputs.
 
 With *--input-format files*, each file is one record and one task, even if it is empty. A record in the
 format *pairs* is a u32 key length and a u32 value length (both little-endian), the key and the value.
@@ -359,12 +359,12 @@ files. A .bz2 or .xz file needs *--raw-input*.
 
 ## Bad records
 
-To find a bad record, *--skip-bad* runs the command about ten more times on parts of its split. If bad records are
-frequent, let the script leave them out itself. With *--stateful*, the search takes quadratic time. A record is skipped
+To find a bad record, *--skip-bad* runs the command about ten more times, and far more with *--stateful*. If bad records are
+frequent, let the script leave them out itself. A record is skipped
 only if it fails repeatedly, and on two hosts if the job has them.
 
-A dangling link or a special file can be skipped too, and counts as one record. If records are whole files, so can a file
-that changes or makes its command hang. Any other hang fails the job, and so does a failure of a reducer. The job also
+A dangling link or a special file can be skipped too, and counts as one record. With *--input-format files*, a file
+that changes or hangs its command is skipped too. Any other hang fails the job, and so does a failure of a reducer. The job also
 fails if it would have to skip every row that has a value.
 
 *skipped\_records* counts them, and \_skipped in the output lists the file, offset, length and
@@ -421,6 +421,12 @@ apply, the event done has these fields:
 - idle\_advice, which says why many workers were idle, and which option helps;
 - local\_share, the share of the input that was read on a host that keeps it.
 
+## Pipes
+
+With *--input -*, the job first copies stdin to a temporary file. With *--output -*, it prints its parts after it has
+succeeded, with one header, and its messages and skipped records go to stderr. The temporary files lie in *--workdir*. If
+other machines take part, they lie beside the output, or else in the current directory. Such a job cannot be resumed.
+
 ## Named files
 
 The files and directories that a reducer writes into $MR\_FILES appear in the output together with the parts. The counters
@@ -444,7 +450,7 @@ only the one that has come furthest is kept. It is removed when another job succ
 is short.
 
 A task is stuck after *--task-timeout* without reading, writing or counting. A job fails when a task has failed *--attempts*
-times, or has lost its worker ten times that number, which is 40 times by default. A retry prefers another machine.
+times, or has lost its worker ten times as often. A retry prefers another machine.
 A built-in program that meets bad data fails the job at once.
 
 # HADOOP STREAMING
@@ -509,8 +515,8 @@ coordinator's.
 
 # FILES
 
-A job keeps its state in .NAME.mr-ID beside the output NAME. A *--local* job writes none of these files there. Nor does a
-job of built-in programs on one machine that succeeds within a second, unless it has *--json* or is part of a chain.
+A job keeps its state in .NAME.mr-ID beside the output NAME. A *--local* job writes none of these files there, and a
+job of built-in programs may not if it succeeds within a second.
 
 now/progress, now/progress.json
 	The phase, finished tasks, workers, rate and time left.

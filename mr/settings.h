@@ -52,8 +52,9 @@ struct mr_query_settings {
         char *p; /* each --type with a NUL */
         size_t n;
     } types;
+    bool inherits_types; /* An earlier job of its chain may add to them. */
     bool fills_rows;
-    char comment;
+    char comment, csv_escape;
     uint64_t limit;
     char decimal_mark;
     bool blanks; /* --field-separator blanks; the separator of the options is then a space */
@@ -68,14 +69,18 @@ struct mr_planning {
     uint64_t guessed_step; /* the split size if cuts in CSV files are guesses (plan/guess.h), or 0 */
 };
 
+/* The input or the output is a temporary name for a pipe, so the job cannot be resumed, and leaves nothing if it fails.
+ * The parts of such an output are printed as one text. */
+enum mr_pipe_end { MR_READS_PIPE = 1, MR_WRITES_PIPE = 2 };
+
 /* Zero and NULL select the default. The strings are borrowed. */
 struct mr_settings {
     struct mr_extras extras;
     const char *columns;       /* names or numbers, separated by commas */
     const char *output_header; /* the first line of each part; empty: the header of the input */
     uint32_t record_lines, task_records;
-    uint32_t grace_ms; /* for the processes that outlive a command */
-    char csv_escape;
+    uint32_t grace_ms;               /* for the processes that outlive a command */
+    uint8_t pipes;                   /* enum mr_pipe_end */
     bool csv_output, keeps_formulas; /* The options then have the output format MR_OUT_LINES. */
     bool stateful;                   /* the mapper may need any earlier record to accept a later one */
     bool pipefail;                   /* a command fails if any stage of a pipeline does */
@@ -100,6 +105,9 @@ struct mr_settings {
 
 /* Runs one job or a chain of `n` jobs, like mr_chain_with(). */
 int mr_run_jobs(const struct mr_options *options, const struct mr_settings *settings, size_t n);
+
+/* Records that a new run wants this output, which may be NULL, so that --resume no longer confirms an earlier one. */
+void mr_note_new_run(const char *output);
 
 /* Returns the mapper for the options of `mr each` with this command. The caller frees it. */
 char *mr_each_mapper(char *const *command);

@@ -8,11 +8,10 @@
 #include <strings.h>
 
 #include "mr/decimal.h"
-#include "mr/cells/zone.h"
 #include "mr/util.h"
 
 #define INLINE         static inline __attribute__((always_inline))
-#define DAY_MINUTES    (24L * 60)
+#define DAY_MINUTES    ((int64_t)MR_DAY_MINUTES)
 #define ZONE_WORDS_MAX 3U     /* before Standard Time */
 #define ERA_DAYS       146097 /* in 400 years */
 
@@ -212,6 +211,7 @@ INLINE enum mr_time_fault read_clock(struct words *w, struct mr_time *out)
     if (!at_end(&s) && strchr(",;.", *s.p) && (left_in(&s) == 1 || isblank(s.p[1]))) s.p++;
     if (is_in_cell && (at_end(&s) ? at_end(&w->rest) : left_in(&s) == 1 && *s.p == 'Z')) { /* the usual ISO time */
         out->minutes += clock;
+        out->has_offset = !at_end(&s);
         w->cell.p = w->cell.end;
         return MR_TIME_VALID;
     }
@@ -241,6 +241,7 @@ INLINE enum mr_time_fault read_clock(struct words *w, struct mr_time *out)
     *w = next;
     if (zone == 0 && isalpha(*word.p) && zone_follows(next)) return MR_TIME_BAD_ZONE;
     out->minutes -= zone;
+    out->has_offset = true;
     out->is_shifted = zone != 0;
     return MR_TIME_VALID;
 }
@@ -321,6 +322,7 @@ INLINE void set_instant(struct count seconds, struct mr_time *out)
 {
     int64_t minutes = (int64_t)(seconds.whole / 60), ns = (int64_t)(seconds.whole % 60 * NS_PER_S + seconds.billionths);
     out->minutes = MR_1970_MINUTES + (seconds.is_negative ? -minutes - (ns > 0) : minutes);
+    out->has_offset = true;
     out->ns = seconds.is_negative && ns ? 60 * (int64_t)NS_PER_S - ns : ns;
 }
 
@@ -384,6 +386,35 @@ enum mr_time_fault mr__time_read(struct slice cell, const struct slice *rest, st
     return fault || has_four_digit_year(out) ? fault : MR_TIME_UNKNOWN;
 }
 
+enum mr_time_fault mr__time_add_clock(struct slice text, struct mr_time *date)
+{
+    struct words w = {.cell = scan_of(text), .rest = scan_of(slice_str(""))};
+    enum mr_time_fault fault = at_digit(&w.cell) ? read_clock(&w, date) : MR_TIME_BAD_CLOCK;
+    date->is_date = false;
+    return fault || (at_end(&w.cell) && has_four_digit_year(date)) ? fault : MR_TIME_BAD_CLOCK;
+}
+
+bool mr__time_shift(struct mr_time *time, int minutes)
+{
+    time->minutes += minutes;
+    time->is_shifted = minutes != 0;
+    return has_four_digit_year(time);
+}
+
+void mr__time_put_fraction(struct buf *out, uint8_t mark, const struct mr_time *time)
+{
+    int64_t left = time->ns % (int64_t)NS_PER_S;
+    if (left) put_u8(out, mark);
+    for (int64_t unit = NS_PER_S / 10; left; left %= unit, unit /= 10) put_u8(out, (uint8_t)('0' + left / unit));
+}
+
+int64_t mr__midnight(int year, int month, int day)
+{
+    struct scan s = {0};
+    int64_t minutes = midnight_of(&s, year, month, day);
+    return s.bad ? -1 : minutes;
+}
+
 uint32_t mr__clock_read(struct slice cell, struct slice rest, struct mr_time *out)
 {
     const int64_t noon = 12;
@@ -412,11 +443,16 @@ static size_t skip_digits(struct scan *s)
     return count;
 }
 
+const char *const mr__month_names[] = {"january", "february",  "march",   "april",    "may",      "june", "july",
+                                       "august",  "september", "october", "november", "december", NULL};
+const char *const mr__weekday_names[] = {"sunday",   "monday", "tuesday",  "wednesday",
+                                         "thursday", "friday", "saturday", NULL};
+
 /* Takes an English name of a month or weekday, which may be shortened to three letters or more. */
-static bool take_name(struct scan *s, const char *const *names, size_t count)
+static bool take_name(struct scan *s, const char *const *names)
 {
     size_t length = 0;
-    for (const char *const *name = names; left_in(s) >= strlen("May") && name < names + count; name++) {
+    for (const char *const *name = names; left_in(s) >= strlen("May") && *name; name++) {
         if ((*name)[0] != (s->p[0] | ' ') || (*name)[1] != (s->p[1] | ' ')) continue;
         while (length < left_in(s) && isalpha(s->p[length])) length++;
         if (length < strlen("May") || strncasecmp(*name, (const char *)s->p, length) != 0) continue;
@@ -434,15 +470,12 @@ static void skip_marks(struct scan *s)
 /* Recognizes Apr 1 2000, Mon, 01-Apr-00, April 2000 and 1st April. */
 static bool has_month_name(struct scan s)
 {
-    static const char *const months[] = {"january", "february", "march",     "april",   "may",      "june",
-                                         "july",    "august",   "september", "october", "november", "december"};
-    static const char *const days[] = {"monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"};
     unsigned names = 0, numbers = 0;
-    if (take_name(&s, days, sizeof days / sizeof *days)) skip_marks(&s);
+    if (take_name(&s, mr__weekday_names)) skip_marks(&s);
     for (; !at_end(&s) && names + numbers < 3; skip_marks(&s)) {
         size_t digits = skip_digits(&s);
         if (!digits) {
-            if (names++ || !take_name(&s, months, sizeof months / sizeof *months)) return false;
+            if (names++ || !take_name(&s, mr__month_names)) return false;
             continue;
         }
         if (digits == 3 || digits > 4) return false;
@@ -463,7 +496,9 @@ static bool has_numeric_time(struct scan s)
     size_t second = skip_digits(&s), third = skip(&s, mark) ? skip_digits(&s) : 0;
     if (mark == ':') return second == 2 && !skip(&s, mark);
     if (!mark || !strchr("/.-", mark) || first == 3 || !second) return false;
-    if (!at_end(&s) && !((skip(&s, ',') + skip(&s, ' ') || skip(&s, 'T')) && at_digit(&s))) return false;
+    bool is_alone = at_end(&s), is_joined = skip(&s, ',') || skip(&s, 'T');
+    while (skip(&s, ' ') || skip(&s, '\t')) is_joined = true;
+    if (!is_alone && !(is_joined && at_digit(&s))) return false;
     if (!third) return second == (first == 4 ? 1 : 4);
     if (first == 4) return second <= 2 && third <= 2 && (mark != '.' || second + third < 4);
     return second <= 2 && (third == 4 || (third == 2 && (mark != '.' || first + second == 4)));
@@ -490,7 +525,9 @@ const char *mr__time_fault_text(enum mr_time_fault fault)
         [MR_TIME_NO_CLOCK] = "has no time of day; use day: or month: and compare it with dates alone, or name the next "
                              "column too, as in hour:DATE..TIME",
         [MR_TIME_NO_DAY] = "lacks the day or month that its period needs",
-        [MR_TIME_CLOCK_CHANGE] = "falls into a change of the clocks, so it occurs twice or never in its zone"};
+        [MR_TIME_SKIPPED] = "falls into a change of the clocks, so it never occurs in its zone",
+        [MR_TIME_REPEATED] =
+            "occurs twice at a change of the clocks, and the result depends on which it is; " MR_REPEAT_ADVICE};
     check(fault != MR_TIME_VALID);
     return texts[fault];
 }
@@ -499,19 +536,21 @@ const char *mr__time_fault_text(enum mr_time_fault fault)
 
 const char *mr__period_name(enum mr_period period)
 {
-    static const char *const names[] = {NULL, "minute", "hour", "day", "month"};
+    static const char *const names[] = {NULL, "minute", "hour", "day", "week", "month", "year"};
     return names[period];
 }
 
-enum mr_period mr__period_take(struct slice *name)
+enum mr_period mr__period_take(struct slice *name, struct mr_zone **zone)
 {
     size_t colon = mr__find(*name, ':');
-    for (enum mr_period period = MR_MINUTE; colon + 1 < name->n && period <= MR_MONTH; period++) {
-        if (!slice_eq(slice_of(name->p, colon), slice_str(mr__period_name(period)))) continue;
-        *name = text_trim(slice_after(*name, colon + 1));
-        return period;
-    }
-    return MR_NO_PERIOD;
+    enum mr_period period = colon + 1 < name->n ? MR_YEAR : MR_NO_PERIOD;
+    while (period && !slice_eq(slice_of(name->p, colon), slice_str(mr__period_name(period)))) period--;
+    if (period) *name = text_trim(slice_after(*name, colon + 1));
+    const uint8_t *at = period ? memrchr(name->p, '@', name->n) : NULL;
+    struct mr_zone *found = at && at > name->p ? mr__zone_find(slice_after(*name, (size_t)(at - name->p) + 1)) : NULL;
+    if (found) name->n = (size_t)(at - name->p);
+    if (zone) *zone = found;
+    return period;
 }
 
 INLINE void store_pair(uint8_t *to, uint32_t value)
@@ -521,20 +560,38 @@ INLINE void store_pair(uint8_t *to, uint32_t value)
 }
 
 /* It reverses days_before(). */
-void mr__period_put(struct buf *out, enum mr_period period, const struct mr_time *time)
+struct mr_date mr__date_of(int64_t minutes)
 {
-    static const char form[] = "0000-00-00T00:00";
-    uint32_t days = (uint32_t)(time->minutes / DAY_MINUTES) - 1, minutes = (uint32_t)(time->minutes % DAY_MINUTES);
+    uint32_t days = (uint32_t)(minutes / DAY_MINUTES) - 1;
     uint32_t of_era = days % ERA_DAYS, years = (of_era - of_era / 1460 + of_era / 36524 - of_era / 146096) / 365;
     uint32_t of_year = of_era - (365 * years + years / 4 - years / 100), months = (5 * of_year + 2) / 153;
-    uint32_t year = days / ERA_DAYS * 400 + years + (months > 9) - 400;
+    return (struct mr_date){(int)(days / ERA_DAYS * 400 + years + (months > 9)) - 400,
+                            (int)(months > 9 ? months - 9 : months + 3), (int)(of_year - (153 * months + 2) / 5 + 1)};
+}
+
+/* As in ISO 8601, a week starts on Monday, and belongs to the year of its Thursday. */
+void mr__period_put(struct buf *out, enum mr_period period, int64_t minutes)
+{
+    static const char form[] = "0000-00-00T00:00";
+    static const uint8_t lengths[] = {
+        [MR_MINUTE] = 16, [MR_HOUR] = 16, [MR_DAY] = 10, [MR_WEEK] = 8, [MR_MONTH] = 7, [MR_YEAR] = 4};
+    if (period == MR_WEEK) minutes += (3 - (mr__weekday(minutes) + 6) % 7) * DAY_MINUTES;
+    struct mr_date date = mr__date_of(minutes);
+    uint32_t year = (uint32_t)date.year, clock = (uint32_t)(minutes % DAY_MINUTES);
+    if (date.year < 0) { /* the first two days of the year 0 */
+        buf_printf(out, "-0001-W52");
+        return;
+    }
     check(period != MR_NO_PERIOD && year < 10000);
     uint8_t *to = memcpy(buf_extend(out, sizeof form - 1), form, sizeof form - 1);
+    out->n -= sizeof form - 1 - lengths[period];
     store_pair(to, year / 100);
     store_pair(to + strlen("00"), year % 100);
-    store_pair(to + strlen("0000-"), months > 9 ? months - 9 : months + 3);
-    store_pair(to + strlen("0000-00-"), of_year - (153 * months + 2) / 5 + 1);
-    store_pair(to + strlen("0000-00-00T"), minutes / 60);
-    if (period == MR_MINUTE) store_pair(to + strlen("0000-00-00T00:"), minutes % 60);
-    if (period >= MR_DAY) out->n -= strlen(period == MR_DAY ? "T00:00" : "-00T00:00");
+    store_pair(to + strlen("0000-"), (uint32_t)date.month);
+    store_pair(to + strlen("0000-00-"), (uint32_t)date.day);
+    store_pair(to + strlen("0000-00-00T"), clock / 60);
+    if (period == MR_MINUTE) store_pair(to + strlen("0000-00-00T00:"), clock % 60);
+    if (period != MR_WEEK) return;
+    to[strlen("0000-")] = 'W';
+    store_pair(to + strlen("0000-W"), (uint32_t)((minutes / DAY_MINUTES - days_before(date.year, 1) - 1) / 7 + 1));
 }

@@ -6,19 +6,22 @@
 #ifndef QFS_MR_CELLS_DATE_H
 #define QFS_MR_CELLS_DATE_H
 
-#include "base/base.h"
+#include "mr/cells/zone.h"
 
+#define MR_DAY_MINUTES  (24 * 60)
 #define MR_DAY_NS       ((__int128)24 * 60 * 60 * NS_PER_S)
 #define MR_1970_MINUTES (865566L * 24 * 60) /* the `minutes` of its start */
 
 struct mr_time {
-    int64_t minutes;   /* in UTC, since a midnight before the year 0 */
-    int64_t ns;        /* after that minute */
-    size_t taken;      /* the bytes of `rest` that belong to the time */
-    struct slice next; /* the field after its time of day, if that is a number */
-    uint8_t unit;      /* 1 to 4 for seconds to nanoseconds since 1970, 5 for 20240531081500, and otherwise 0 */
-    bool is_shifted;   /* It was written in another zone. */
-    bool is_date;      /* It has no time of day. */
+    int64_t minutes;        /* in UTC, since a midnight before the year 0 */
+    int64_t ns;             /* after that minute */
+    size_t taken;           /* the bytes of `rest` that belong to the time */
+    struct slice next;      /* the field after its time of day, if that is a number */
+    uint16_t repeats_after; /* The clocks of its zone show it again after so many minutes; 0: they do not. */
+    uint8_t unit;           /* 1 to 4 for seconds to nanoseconds since 1970, 5 for 20240531081500, and otherwise 0 */
+    bool has_offset;        /* It is a count, or names its zone. */
+    bool is_shifted;        /* It was written in another zone. */
+    bool is_date;           /* It has no time of day. */
     bool next_is_zone;
 };
 
@@ -32,13 +35,14 @@ enum mr_time_fault {
     MR_TIME_CUT,           /* Its closing bracket is missing. */
     MR_TIME_NO_CLOCK,      /* for a caller that needs a time of day, if `is_date` is set */
     MR_TIME_NO_DAY,        /* for a period that the format of a type lacks */
-    MR_TIME_CLOCK_CHANGE,  /* The zone of a type skips or repeats it. */
+    MR_TIME_SKIPPED,       /* The clocks of its zone never show it. */
+    MR_TIME_REPEATED,      /* for a caller whose result depends on `repeats_after` */
 };
 
 /* Returns true if the cell is not damaged, but has several readings. --skip-bad must not drop its row. */
 static inline bool mr__time_needs_format(enum mr_time_fault fault)
 {
-    return fault == MR_TIME_DATE_OR_COUNT || fault == MR_TIME_BAD_ZONE;
+    return fault == MR_TIME_DATE_OR_COUNT || fault == MR_TIME_BAD_ZONE || fault == MR_TIME_REPEATED;
 }
 
 /* Reads the time that fills `cell`. It may continue in the first words of `rest`, which may be NULL. */
@@ -55,6 +59,25 @@ static inline __int128 mr__time_instant(const struct mr_time *t)
     return (__int128)t->minutes * 60 * NS_PER_S + t->ns;
 }
 
+/* Adds the time of day that fills `text` to a date. */
+enum mr_time_fault mr__time_add_clock(struct slice text, struct mr_time *date);
+/* Moves a time into another zone. Returns false if its year then has no four digits. */
+bool mr__time_shift(struct mr_time *time, int minutes);
+/* Appends the mark and the fraction of its second without trailing zeros, unless that is 0. */
+void mr__time_put_fraction(struct buf *out, uint8_t mark, const struct mr_time *time);
+
+struct mr_date {
+    int year, month, day;
+};
+
+/* These count minutes as struct mr_time does. The first returns -1 if the month has no such day. */
+int64_t mr__midnight(int year, int month, int day);
+struct mr_date mr__date_of(int64_t minutes);
+/* Sunday is 0. */
+static inline int mr__weekday(int64_t minutes) { return (int)((minutes / MR_DAY_MINUTES + 2) % 7); }
+/* Both end with NULL. */
+extern const char *const mr__month_names[], *const mr__weekday_names[];
+
 /* Reads a time of day or a duration for sorting, such as 9:55, 1:05 pm or 25:10:00.5. Returns 0 for other text, and
  * otherwise its shape. Only times of one shape have an order, because 59:30 may count minutes, and 1:05 may mean pm. */
 uint32_t mr__clock_read(struct slice cell, struct slice rest, struct mr_time *out);
@@ -65,16 +88,19 @@ enum mr_time_fault mr__seconds_read(struct slice cell, struct mr_time *out);
 /* Returns true for text such as 12/31/2023, Apr 1 2000 or 9:55 CET, which may not have the order of its value. */
 bool mr__looks_like_time(struct slice cell);
 
+#define MR_REPEAT_ADVICE "add @earlier or @later after the zone of its --type to choose one"
+
 /* Returns the cause of a fault, as a predicate for the cell, and its remedy. */
 const char *mr__time_fault_text(enum mr_time_fault fault);
 
-enum mr_period { MR_NO_PERIOD, MR_MINUTE, MR_HOUR, MR_DAY, MR_MONTH };
+enum mr_period { MR_NO_PERIOD, MR_MINUTE, MR_HOUR, MR_DAY, MR_WEEK, MR_MONTH, MR_YEAR };
 
 const char *mr__period_name(enum mr_period period);
-/* Removes a prefix such as "hour:" from the name of a column. */
-enum mr_period mr__period_take(struct slice *name);
+/* Removes a prefix such as "hour:" from the name of a column, and then also a suffix such as "@Europe/Paris". `zone`
+ * may be NULL, and otherwise gets that zone or NULL. */
+enum mr_period mr__period_take(struct slice *name, struct mr_zone **zone);
 
-/* Appends the period as 2024-05-31T06:15, 2024-05-31T06:00, 2024-05-31 or 2024-05. */
-void mr__period_put(struct buf *out, enum mr_period period, const struct mr_time *time);
+/* Appends the period of these minutes as 2024-05-31T06:15, 2024-05-31T06:00, 2024-05-31, 2024-W22, 2024-05 or 2024. */
+void mr__period_put(struct buf *out, enum mr_period period, int64_t minutes);
 
 #endif

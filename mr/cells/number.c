@@ -1,6 +1,7 @@
 /* number.c - see number.h. */
 #include "mr/cells/number.h"
 
+#include <ctype.h>
 #include <utf8proc.h>
 
 #include "base/affix.h"
@@ -145,4 +146,28 @@ uint32_t mr__number_take_sign(struct slice *text, struct buf *space)
     put_bytes(space, rest);
     *text = buf_slice(space);
     return sign;
+}
+
+bool mr__looks_like_amount(struct slice cell)
+{
+    const size_t unit_letters_max = strlen("MiB");
+    SCOPED_BUF space = {0};
+    if (cell.n == 0 || isalpha(cell.p[0])) return false;
+    uint8_t last = cell.p[cell.n - 1];
+    bool has_brackets = cell.p[0] == '(' && last == ')', is_negative = has_brackets || last == '-';
+    struct slice number = is_negative ? slice_sub(cell, has_brackets, cell.n - 1 - has_brackets) : cell;
+    while (!is_negative && isalpha(number.p[number.n - 1])) number.n--;
+    if (cell.n - number.n > unit_letters_max) return false;
+    mr__number_take_sign(&number, &space);
+    return number.n < cell.n && mr__is_number(number);
+}
+
+bool mr__is_placeholder(struct slice cell)
+{
+    char letters[sizeof "undefined"] = "";
+    for (size_t i = 0, n = 0; i < cell.n; i++) {
+        if (isalpha(cell.p[i]) && n + 1 == sizeof letters) return false;
+        if (isalpha(cell.p[i])) letters[n++] = (char)tolower(cell.p[i]);
+    }
+    return !*letters || text_word_position("na nan nat nd n null none nil missing unknown undefined", letters) >= 0;
 }

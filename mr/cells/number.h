@@ -38,4 +38,9 @@ bool mr__is_address(enum number_style style, struct slice text);
  * point, or 0 if there is none. The rest may lie in `space`. */
 uint32_t mr__number_take_sign(struct slice *text, struct buf *space);
 
+/* Returns true for text such as 9 kg, 1.5K, (500) and 500-, and for a number with a currency sign. */
+bool mr__looks_like_amount(struct slice cell);
+/* Returns true for what programs write in place of a value, such as NA, n/a, null or a dash. */
+bool mr__is_placeholder(struct slice cell);
+
 #endif

@@ -4,6 +4,7 @@
 
 #include <ctype.h>
 #include <stdlib.h>
+#include <time.h>
 
 #include "mr/util.h"
 
@@ -66,35 +67,44 @@ int mr__zone_by_name(struct slice word)
 
 /* ---- the zones of the database ---- */
 
-#define DAY_SECONDS (24L * 60 * 60)
-#define KNOWN_DAYS  4096U
+#define DAY_MINUTES (24L * 60)
+#define SPAN_BITS   19U /* A span has the minutes of about a year. */
+#define SPANS       16384U
+#define FIRST_SPAN  4096 /* before that of 1970 */
+#define CHANGES_MAX 15U
+
+/* The offsets in one span, and on the days around it. */
+struct span {
+    size_t changes;
+    int64_t ends[CHANGES_MAX + 1]; /* of each offset, in UTC */
+    int offsets[CHANGES_MAX + 1];
+};
 
 struct mr_zone {
+    struct mr_zone *next;
     char *path;
-    struct span {
-        time_t from, to; /* in local time */
-        long offset;
-    } known[KNOWN_DAYS];
+    struct span *spans[SPANS]; /* NULL until a time needs it */
 };
 
 /* The C library would take any other file for UTC. */
-struct mr_zone *mr__zone_open(struct slice name)
+struct mr_zone *mr__zone_find(struct slice name)
 {
-    struct mr_zone *zone = xcalloc(1, sizeof *zone);
+    static struct mr_zone *known;
+    struct mr_zone *zone = known;
     SCOPED_BUF file = {0};
-    zone->path = str_printf(MR_ZONES "/%.*s", (int)name.n, name.p);
-    bool is_zone = file_read(zone->path, MIB, &file) == 0 && mr__starts_with(buf_slice(&file), slice_str("TZif"));
-    if (!is_zone) mr__zone_free(zone);
-    return is_zone ? zone : NULL;
+    char *path = str_printf(MR_ZONES "/%.*s", (int)name.n, name.p);
+    while (zone && strcmp(zone->path, path) != 0) zone = zone->next;
+    if (zone || file_read(path, MIB, &file) < 0 || !mr__starts_with(buf_slice(&file), slice_str("TZif"))) {
+        free(path);
+        return zone;
+    }
+    zone = xcalloc(1, sizeof *zone);
+    zone->path = path;
+    zone->next = known;
+    return known = zone;
 }
 
-void mr__zone_free(struct mr_zone *zone)
-{
-    if (zone) free(zone->path);
-    free(zone);
-}
-
-static long offset_at(time_t instant) { return localtime_r(&instant, &(struct tm){0})->tm_gmtoff; }
+static int offset_at(int64_t utc) { return (int)(localtime_r(&(time_t){60 * utc}, &(struct tm){0})->tm_gmtoff / 60); }
 
 static void set_zone(const char *name)
 {
@@ -105,24 +115,59 @@ static void set_zone(const char *name)
     tzset();
 }
 
-/* The C library knows only the zone of the process, which commands inherit. Switching it is slow, so an answer is kept
- * for its whole day unless the clocks change nearby. */
-bool mr__zone_offset(struct mr_zone *zone, time_t local, long *offset)
+/* The C library knows only the zone of the process, which commands inherit. Switching it is slow, so one visit finds
+ * all changes of a span. No zone has changed twice within a day. */
+static struct span *read_span(const struct mr_zone *zone, int64_t start)
 {
-    time_t midnight = local - (local % DAY_SECONDS + DAY_SECONDS) % DAY_SECONDS;
-    struct span *known = &zone->known[(uint64_t)(midnight / DAY_SECONDS) % KNOWN_DAYS];
-    if (local < known->from || local >= known->to) {
-        const char *own = getenv("TZ");
-        char *saved = own ? str_printf("%s", own) : NULL;
-        set_zone(zone->path);
-        long before = offset_at(midnight - DAY_SECONDS), after = offset_at(midnight + 2 * DAY_SECONDS);
-        bool is_before = offset_at(local - before) == before, is_after = offset_at(local - after) == after;
-        set_zone(saved);
-        free(saved);
-        if (before != after && is_before == is_after) return false;
-        *known = before == after ? (struct span){midnight, midnight + DAY_SECONDS, before}
-                                 : (struct span){local, local + 1, is_before ? before : after};
+    struct span *s = xcalloc(1, sizeof *s);
+    const char *own = getenv("TZ");
+    char *saved = own ? str_printf("%s", own) : NULL;
+    set_zone(zone->path);
+    int64_t at = start - 2 * DAY_MINUTES, end = start + (1 << SPAN_BITS) + 2 * DAY_MINUTES;
+    s->offsets[0] = offset_at(at);
+    for (int64_t step = DAY_MINUTES; at < end && s->changes < CHANGES_MAX;) {
+        if (offset_at(at + step) == s->offsets[s->changes]) {
+            at += step;
+        } else if (step > 1) {
+            step /= 2;
+        } else {
+            s->ends[s->changes++] = ++at;
+            s->offsets[s->changes] = offset_at(at);
+            step = DAY_MINUTES;
+        }
     }
-    *offset = known->offset;
-    return true;
+    s->ends[s->changes] = INT64_MAX;
+    set_zone(saved);
+    free(saved);
+    return s;
+}
+
+static const struct span *span_of(struct mr_zone *zone, int64_t time)
+{
+    int64_t number = time >> SPAN_BITS;
+    check(number >= -FIRST_SPAN && number + FIRST_SPAN < SPANS);
+    struct span **s = &zone->spans[number + FIRST_SPAN];
+    if (!*s) *s = read_span(zone, number * (1 << SPAN_BITS));
+    return *s;
+}
+
+int mr__zone_offset(struct mr_zone *zone, int64_t utc)
+{
+    const struct span *s = span_of(zone, utc);
+    size_t at = 0;
+    for (size_t i = 0; i < s->changes; i++) at += utc >= s->ends[i];
+    return s->offsets[at];
+}
+
+bool mr__zone_offsets(struct mr_zone *zone, int64_t local, int *earlier, int *later)
+{
+    const struct span *s = span_of(zone, local);
+    size_t first = 0, last = 0; /* the first offset that has not ended, and the last that has begun */
+    for (size_t i = 0; i < s->changes; i++) {
+        first += local - s->offsets[i] >= s->ends[i];
+        last += local - s->offsets[i + 1] >= s->ends[i];
+    }
+    *earlier = s->offsets[first];
+    *later = s->offsets[last];
+    return first <= last;
 }

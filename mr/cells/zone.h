@@ -2,8 +2,6 @@
 #ifndef QFS_MR_CELLS_ZONE_H
 #define QFS_MR_CELLS_ZONE_H
 
-#include <time.h>
-
 #include "base/base.h"
 
 #define MR_NO_ZONE      INT16_MAX       /* The word is something else. */
@@ -14,11 +12,12 @@ int mr__zone_by_name(struct slice word);
 
 #define MR_ZONES "/usr/share/zoneinfo"
 
-/* Returns NULL unless the database has this zone, such as Europe/Paris. */
-struct mr_zone *mr__zone_open(struct slice name);
-/* `zone` may be NULL. */
-void mr__zone_free(struct mr_zone *zone);
-/* Finds the seconds by which a minute of local time is ahead of UTC. Returns false if the clocks skip or repeat it. */
-bool mr__zone_offset(struct mr_zone *zone, time_t local, long *offset);
+/* Returns NULL unless the database has this zone, such as Europe/Paris. A zone lasts as long as the process, and only
+ * one thread may use zones. Times are minutes since 1970, and offsets are minutes east of UTC. */
+struct mr_zone *mr__zone_find(struct slice name);
+int mr__zone_offset(struct mr_zone *zone, int64_t utc);
+/* Finds the offsets of both readings of a local time, which differ only if the clocks repeat it. Returns false if they
+ * skip it. */
+bool mr__zone_offsets(struct mr_zone *zone, int64_t local, int *earlier, int *later);
 
 #endif

@@ -39,6 +39,9 @@ struct chain {
     uint64_t began;
     int asked; /* to end, by this signal, while a job's output appeared */
     struct buf why;
+    /* By job. A job that runs takes its description along, so these are found before the first one does. */
+    uint32_t sources[MR_STAGES_MAX];
+    bool may_have_totals[MR_STAGES_MAX];
 };
 
 static void chain_free(struct chain *c)
@@ -56,18 +59,34 @@ static int failed(struct chain *c)
 
 /* ---- one job of it ---- */
 
+/* The directory of a finished job stays, and has its description with all that its plan has resolved. */
+static int inherit(struct chain *c, uint32_t source, struct job *later, struct buf *words)
+{
+    SCOPED_BUF unused = {0};
+    struct jobfile planned = {0};
+    char *output = mr__chain_output(c->place.path, source), *path = mr__jobdir_find(output, &unused);
+    bool is_read = path && mr__jobfile_read(path, &planned);
+    bool has_more = is_read && mr__handoff_resolve(&planned.job, later, words) && source;
+    if (!is_read) buf_printf(&c->why, "cannot read the description of job %u in %s", source + 1, c->place.path);
+    mr__jobfile_free(&planned);
+    free(output);
+    free(path);
+    return !is_read ? -EIO : has_more ? inherit(c, c->sources[source], later, words) : 0;
+}
+
 static int run_stage(struct chain *c, uint32_t i)
 {
     struct stage *s = &c->file.v[i];
     char *in = i ? mr__chain_output(c->place.path, i - 1) : NULL, *out = mr__chain_output(c->place.path, i);
     char *begun = mr__chain_live_job(out);
-    struct buf rerun = {0};
+    SCOPED_BUF rerun = {0}, words = {0};
     struct mr_options o = *c->how;
-    struct in_chain chain = {begun ? NULL : &s->job, &c->place, i + 1, c->file.n, &c->asked, c->launch, false};
+    struct in_chain chain = {begun ? NULL : &s->job, &c->place, i + 1, c->file.n, &c->asked, c->launch, c->may_have_totals[i]};
 
-    for (uint32_t later = i + 1; later < c->file.n; later++) chain.is_summed |= mr__handoff_may_add(&c->file.v[later].job);
+    int rc = i && mr__handoff_takes_columns(&s->job) && !begun ? inherit(c, c->sources[i], &s->job, &words) : 0;
 
-    buf_printf(&rerun, "%s", s->rerun ? s->rerun : "");
+    buf_printf(&rerun, "%.*s%s%s", (int)words.n - !!words.n, words.n ? (const char *)words.p + 1 : "", words.n ? " " : "",
+               s->rerun ? s->rerun : ""); /* The job's own options come last, and so override those. */
     if (in) {
         buf_printf(&rerun, " --input ");
         text_shell_quote(&rerun, in);
@@ -85,9 +104,8 @@ static int run_stage(struct chain *c, uint32_t i)
     /* Its own each time: an earlier coordinator may be frozen while it makes one. */
     free(s->job.id);
     s->job.id = mr__job_id();
-    int code = mr__run(&o, c->settings, &chain);
+    int code = rc < 0 ? failed(c) : mr__run(&o, c->settings, &chain);
     if (code == MR_EXIT_OK && in) mr__rmtree(in);
-    buf_free(&rerun);
     free(begun);
     free(in);
     free(out);
@@ -144,7 +162,7 @@ static int stopped(struct chain *c)
     mr__stopped_by(&c->why, c->asked);
     mr__write_file(c->place.own, "failed", buf_slice(&c->why));
     failed(c);
-    mr__say_how_to_go_on(c->place.path, c->how->workdir);
+    if (!c->settings->pipes) mr__say_how_to_go_on(c->place.path, c->how->workdir);
     return MR_EXIT_FAILED;
 }
 
@@ -181,6 +199,10 @@ static int run_each_stage(struct chain *c)
 
 static int run_stages(struct chain *c)
 {
+    for (uint32_t i = 1; i < c->file.n; i++) {
+        c->sources[i] = mr__handoff_source(c->file.v, i);
+        c->may_have_totals[i] = mr__handoff_may_have_totals(c->file.v, i);
+    }
     c->launch = mr__launch_new(c->settings);
     int code = run_each_stage(c);
     mr__launch_end(c->launch, code == MR_EXIT_OK);
@@ -189,10 +211,12 @@ static int run_stages(struct chain *c)
 
 /* ---- how it begins ---- */
 
-/* `earlier` is NULL for the first job. */
-static int make_stage(struct mr_options o, struct mr_settings x, struct job *earlier, struct stage *s, struct buf *why)
+static int make_stage(struct chain *c, struct mr_options o, uint32_t i)
 {
-    struct buf rerun = {0};
+    struct mr_settings x = c->settings[i];
+    struct stage *s = &c->file.v[i];
+    struct job *earlier = i ? &s[-1].job : NULL;
+    struct buf rerun = {0}, *why = &c->why;
     bool asked_for_raw = x.extras.raw_input;
     if (!earlier && o.inputs_n == 0 && !x.selection.files_from) {
         buf_printf(why, "a job needs --input");
@@ -200,21 +224,22 @@ static int make_stage(struct mr_options o, struct mr_settings x, struct job *ear
     }
     buf_printf(&rerun, "%s", o.rerun ? o.rerun : "");
     struct mr_query_settings query = x.query ? *x.query : (struct mr_query_settings){0};
-    struct buf types = {0};
+    struct handoff h = {.earlier = earlier, .query = &query};
+    for (uint32_t later = c->file.n; later-- > i;) h.needs_names = mr__handoff_needs_names(&c->settings[later], h.needs_names);
+    for (uint32_t before = 0; before < i; before++) query.inherits_types |= mr__rules(&c->file.v[before].job.format)->types.n > 0;
+    x.query = &query;
+    if (i + 1 < c->file.n) x.pipes = 0;
     if (earlier) {
-        mr__handoff_options(earlier, &o, &x, &rerun);
-        mr__handoff_types(earlier, &o, &x, &types, &rerun);
-        query.types = (struct mr_types_text){(char *)types.p, types.n};
-        x.query = &query;
+        h.source = &c->file.v[mr__handoff_source(c->file.v, i)].job;
+        mr__handoff_options(&h, &o, &x, &rerun);
     }
     s->split_bytes = o.split_bytes;
     s->attempts = o.attempts;
     s->rerun = o.rerun ? mr__str(buf_slice(&rerun)) : NULL;
     buf_free(&rerun);
     s->inputs = xcalloc(o.inputs_n + 1, sizeof *s->inputs);
-    for (size_t i = 0; !earlier && i < o.inputs_n; i++) s->inputs[s->inputs_n++] = file_absolute(o.inputs[i]);
+    for (size_t k = 0; !earlier && k < o.inputs_n; k++) s->inputs[s->inputs_n++] = file_absolute(o.inputs[k]);
     int rc = mr__job_make(&o, &x, &s->job, why);
-    buf_free(&types);
     return rc == 0 && earlier ? mr__handoff_connect(earlier, &s->job, asked_for_raw, why) : rc;
 }
 
@@ -236,8 +261,7 @@ static int make_stages(struct chain *c, const struct mr_options *v, size_t n)
     int rc = mr__output_check(output, v[n - 1].replace, &c->why);
     free(output);
     c->file = (struct chainfile){.v = xcalloc(n, sizeof *c->file.v), .n = (uint32_t)n, .replace = v[n - 1].replace};
-    for (size_t i = 0; i < n && rc == 0; i++)
-        rc = make_stage(v[i], c->settings[i], i ? &c->file.v[i - 1].job : NULL, &c->file.v[i], &c->why);
+    for (uint32_t i = 0; i < n && rc == 0; i++) rc = make_stage(c, v[i], i);
     if (rc == 0) place_formula_guard(c);
     c->force = c->file.v[n - 1].job.force;
     return rc < 0 ? rc : check_replace(c, v[n - 1].output);
@@ -322,6 +346,7 @@ static int run_new(const struct mr_options *v, const struct mr_settings *setting
     else
         code = dry ? dry_run(&c, v, n) : run_stages(&c);
     if (rc == 0 && !dry && code != MR_EXIT_OK) drop_if_unbegun(&c);
+    if (rc == 0 && !dry && code != MR_EXIT_OK && settings->pipes) mr__jobdir_abolish(c.place.path, c.place.epoch);
     chain_free(&c);
     return code;
 }
@@ -395,7 +420,7 @@ static int check_resumed(struct chain *c)
 static int take_and_run(struct chain *c, const char *path)
 {
     int rc = mr__resume_turn(path, c->how->standby, c->file.v[0].job.beat_ns, &c->place, &c->why);
-    if (rc == -EALREADY) return mr__resume_say_done(path, &c->why) < 0 ? failed(c) : MR_EXIT_OK;
+    if (rc == -EALREADY) return mr__resume_say_done(c->how->resume, path, &c->why) < 0 ? failed(c) : MR_EXIT_OK;
     if (rc < 0) return failed(c);
     adopt(c, path);
     if (check_resumed(c) < 0) return failed(c);
@@ -423,6 +448,9 @@ static bool resume(const struct mr_options *o, const struct mr_settings *setting
 int mr_run_jobs(const struct mr_options *options, const struct mr_settings *settings, size_t n)
 {
     int code;
+    bool is_dry = false;
+    for (size_t i = 0; i < n; i++) is_dry |= options[i].dry_run;
+    if (!options->resume && !is_dry) mr_note_new_run(options[n - 1].output);
     if (n != 1) return run_new(options, settings, n);
     return options->resume && resume(options, settings, &code) ? code : mr__run(options, settings, NULL);
 }

@@ -108,106 +108,182 @@ static bool knows_names(const struct job *j)
     return f->text.header && (mr__joins(f) || copies_rows(j));
 }
 
-/* Returns true if a list like that of --columns has this name, which is no number. */
-static bool is_listed(const char *list, struct slice name)
-{
-    struct slice item;
-    for (bool more = list && !mr__number(name, &(int64_t){0}); more;) {
-        more = mr__take_name(&list, ",", &item);
-        if (slice_eq(item, name)) return true;
-    }
-    return false;
-}
-
-/* Returns true if the result has this column of the input, under the same name or number. */
-static bool keeps_column(const struct job *j, struct slice name)
+/* Returns true if the result has the rows of the input in their own format. */
+static bool keeps_format(const struct job *j)
 {
     const struct format *f = &j->format;
-    const struct mr_join_table *tables = f->table.join.tables;
-    if (mr__summarizes(f)) return is_listed(f->table.query->by, name);
-    if (mr__joins(f))
-        return is_listed(tables[MR_JOIN_INPUT].keys, name) || !is_listed(tables[MR_JOIN_OTHER].keys, name);
-    return copies_rows(j) && (!f->table.columns || is_listed(f->table.columns, name));
+    return copies_rows(j) && !mr__writes_csv(f) && !mr__joins(f) && !copies_json_cells(j);
 }
 
-/* A job that does not say how to read its columns takes that from the job before it. */
-static void inherit_table(const struct job *earlier, struct mr_options *o, struct mr_settings *s, struct buf *words)
+/* A plain sort or copy knows nothing of the table that passes through it. */
+uint32_t mr__handoff_source(const struct stage *stages, uint32_t later)
 {
-    const struct format *f = &earlier->format;
+    uint32_t i = later - 1;
+    for (const struct format *f; i && keeps_format(&stages[i].job); i--)
+        if (f = &stages[i].job.format, mr__uses_cells(f) || f->table.query || f->table.rules) break;
+    return i;
+}
+
+bool mr__handoff_needs_names(const struct mr_settings *s, bool next_needs_names)
+{
+    bool summarizes = s->query && (s->query->by || s->query->compute);
+    return s->extras.header || names_columns(s) || (next_needs_names && !summarizes);
+}
+
+static bool has_named_type(const struct format *f)
+{
+    bool found = false;
+    for (struct slice types = buf_slice(&mr__rules(f)->types), name; mr__type_next(&types, &name);)
+        found |= !mr__number(name, &(int64_t){0});
+    return found;
+}
+
+/* A job that does not say how to read its columns takes that from the job before it. mr__handoff_resolve() adds what
+ * only the plan of that job shows. */
+static void inherit_table(const struct handoff *h, struct mr_options *o, struct mr_settings *s, struct buf *words)
+{
+    const struct format *f = &h->source->format;
     if (!selects_columns(s) || o->input_format != MR_IN_LINES || o->separator || s->record_lines > 1) return;
     if (!o->map || !(mr__program_is_built_in(o->map) || mr__names_summary(o->map))) return;
-    bool copies = copies_rows(earlier) && !mr__writes_csv(f) && !mr__joins(f);
-    if (copies && f->input == MR_IN_JSONL && !f->table.columns && names_columns(s) && !s->extras.header) {
+    if (keeps_format(h->source) && f->input == MR_IN_JSONL && names_columns(s) && !s->extras.header) {
         o->input_format = MR_IN_JSONL;
         buf_printf(words, " --input-format jsonl");
         return;
     }
-    if (copies && f->input == MR_IN_CSV && !quoted_separator(earlier) && !mr__divides_at_blanks(f)) {
+    bool keeps = keeps_format(h->source) && !quoted_separator(h->earlier);
+    if (keeps && f->input == MR_IN_CSV) {
         o->input_format = MR_IN_CSV;
-        s->csv_escape = (char)f->table.escape;
+        h->query->csv_escape = (char)f->table.escape;
         buf_printf(words, " --input-format csv");
-        if (s->csv_escape) buf_printf(words, " --csv-escape %s", text_word((char[]){s->csv_escape, 0}).text);
+        if (h->query->csv_escape)
+            buf_printf(words, " --csv-escape %s", text_word((char[]){h->query->csv_escape, 0}).text);
     }
-    if (copies && !f->table.layout.finds_separator && !quoted_separator(earlier) && !mr__divides_at_blanks(f)) {
+    if (keeps && !f->table.layout.finds_separator) {
         o->separator = (char)f->separator;
-        buf_printf(words, " --field-separator %s", text_word((char[]){o->separator, 0}).text);
+        h->query->blanks = mr__divides_at_blanks(f);
+        buf_printf(words, " --field-separator %s",
+                   h->query->blanks ? "blanks" : text_word((char[]){o->separator, 0}).text);
     }
-    bool has_types = false;
-    for (struct slice types = buf_slice(&mr__rules(f)->types), name; mr__type_next(&types, &name);)
-        has_types |= keeps_column(earlier, name) && !mr__number(name, &(int64_t){0});
-    if (s->extras.header || !knows_names(earlier) || !(names_columns(s) || has_types)) return;
+    if (s->extras.header || !knows_names(h->earlier) || !(h->needs_names || has_named_type(f))) return;
     s->extras.header = true;
     buf_printf(words, " --header");
 }
 
-static void pass_type(const char *text, struct buf *types, struct buf *words)
+/* ---- what the plan of the earlier job has resolved ---- */
+
+/* The mapper identity makes a key of the first fields. Only these reducers also keep a single value. */
+static const struct mr_type *type_in_result(const struct job *j, const struct mr_field_types *t, uint32_t field)
 {
-    buf_append(types, text, strlen(text) + 1);
-    buf_printf(words, " --type ");
-    text_shell_quote(words, text);
+    const struct format *f = &j->format;
+    if (mr__summarizes(f)) return mr__type_of_figure(t, f->table.query, field);
+    bool keeps_value = t->columns.count == f->key_fields + 1 &&
+                       text_word_position("identity sort " MR_BUILT_IN "min " MR_BUILT_IN "max", j->reduce) >= 0;
+    bool is_key =
+        strcmp(j->map, "identity") == 0 && mr__program_is_built_in(j->reduce) && field <= f->key_fields + keeps_value;
+    return copies_rows(j) || mr__joins(f) || is_key ? mr__type_of_field(&t->types, &t->columns, field) : NULL;
 }
 
-/* The columns min_NAME and max_NAME of a summary have the type of NAME. */
-static void pass_type_of_extremes(const struct format *f, const char *text, struct slice name, struct buf *types,
+static void put_type(struct slice column, const struct mr_type *type, struct buf *types, struct buf *words)
+{
+    const char *rest = type->text;
+    size_t start = types->n;
+    mr__take_name(&rest, "=", &(struct slice){0});
+    buf_printf(types, "%.*s=%s%c", (int)column.n, column.p, rest, 0);
+    buf_printf(words, " --type ");
+    text_shell_quote(words, (const char *)types->p + start);
+}
+
+/* A number selects its position unless the header has it as a name. */
+static void put_types_by_position(const struct job *source, const struct format *to, struct buf *types,
                                   struct buf *words)
 {
-    const struct mr_query *q = f->table.query;
-    if (!mr__summarizes(f) || f->table.output_header.n || mr__number(name, &(int64_t){0})) return;
-    for (const struct mr_figure *figure = q->figures; figure < q->figures + q->figures_n; figure++) {
-        const char *list = f->table.columns;
-        struct slice column = {0};
-        if (figure->function != MR_MIN && figure->function != MR_MAX) continue;
-        for (size_t i = 0; i <= q->keys_n + figure->value; i++) mr__take_name(&list, ",", &column);
-        if (!slice_eq(column, name)) continue;
-        int quote = text[0] == '"';
-        char *renamed = str_printf("%.*s%s_%s", quote, text, mr__figure_name(q, figure), text + quote);
-        pass_type(renamed, types, words);
-        free(renamed);
+    const struct format *f = &source->format;
+    struct mr_field_types *t = mr__field_types_new(f);
+    struct slice header = to->text.header ? buf_slice(&f->table.output_header) : slice_str("");
+    struct dialect d = mr__joins(f) || mr__summarizes(f) ? MR_QUOTED_TABS : mr__input_dialect(f);
+    size_t fields = mr__summarizes(f) ? f->table.query->keys_n + f->table.query->figures_n : t->columns.count;
+    for (size_t i = 0; !f->table.columns && i < t->types.n; i++) fields = max_u64(fields, t->types.v[i].column);
+    SCOPED_BUF name = {0}, space = {0};
+    for (uint32_t field = 1; field <= fields; field++) {
+        const struct mr_type *type = type_in_result(source, t, field);
+        if (!type) continue;
+        buf_clear(&name);
+        buf_printf(&name, "%u", field);
+        if (mr__find_column(buf_slice(&name), d, header) != field) {
+            buf_clear(&name);
+            mr__put_quoted(MR_COMMAS, "", mr__fields_at(d, header, field, &space), &name);
+        }
+        put_type(buf_slice(&name), type, types, words);
     }
+    mr__field_types_free(t);
 }
 
-void mr__handoff_types(const struct job *earlier, const struct mr_options *o, const struct mr_settings *s,
-                       struct buf *types, struct buf *words)
+/* Lines of JSON keep their paths. A job takes only the types of those that it uses, because others may be gone. */
+static void put_types_by_path(const struct format *from, const struct format *to, struct buf *types, struct buf *words)
 {
-    struct slice list = buf_slice(&mr__rules(&earlier->format)->types), name;
-    bool sorts = mr__names_summary(o->map) || (o->map && strcmp(o->map, "sort") == 0) || (s->query && s->query->by);
-    bool compares =
-        s->join.with_n || (selects_columns(s) && o->map && (sorts || (mr__program_is_built_in(o->map) && !o->combine)));
-    for (const char *text; compares && (text = mr__type_next(&list, &name));) {
-        bool has_names = s->extras.header || o->input_format == MR_IN_JSONL;
-        if (has_names) pass_type_of_extremes(&earlier->format, text, name, types, words);
-        if (keeps_column(earlier, name) && (has_names || mr__number(name, &(int64_t){0})))
-            pass_type(text, types, words);
-    }
-    if (s->query) put_bytes(types, slice_of(s->query->types.p, s->query->types.n));
+    struct slice list = buf_slice(&mr__rules(from)->types), name;
+    for (const char *text; (text = mr__type_next(&list, &name));)
+        if (mr__find_column(name, MR_QUOTED_TABS, buf_slice(&to->table.query->paths)))
+            put_type(name, &(struct mr_type){.text = text}, types, words);
 }
 
-void mr__handoff_options(const struct job *earlier, struct mr_options *o, struct mr_settings *s, struct buf *words)
+static uint8_t written_separator(const struct job *j)
 {
+    return mr__writes_csv(&j->format) ? ',' : keeps_format(j) ? j->format.separator : '\t';
+}
+
+bool mr__handoff_takes_columns(const struct job *j)
+{
+    return mr__program_is_built_in(j->map) && (mr__uses_cells(&j->format) || j->format.table.query);
+}
+
+/* Lines that were not divided at any TAB may be CSV to the later job. */
+static void take_separator(const struct format *from, struct format *to, struct buf *words)
+{
+    bool is_divided = from->input == MR_IN_CSV || from->separator != '\t';
+    if (!is_divided || !to->table.layout.finds_separator || to->separator == from->separator) return;
+    to->separator = from->separator;
+    to->table.layout.finds_separator = false;
+    if (!mr__joins(to)) buf_printf(words, " --field-separator %s", text_word((char[]){(char)to->separator, 0}).text);
+}
+
+bool mr__handoff_resolve(const struct job *source, struct job *later, struct buf *words)
+{
+    const struct format *from = &source->format;
+    struct format *to = &later->format;
+    bool writes_json = from->input == MR_IN_JSONL && keeps_format(source), reads_json = to->input == MR_IN_JSONL;
+    struct buf types = {0};
+    if (!mr__program_is_built_in(source->map) || writes_json != reads_json) return false;
+    if (!reads_json && keeps_format(source)) take_separator(from, to, words);
+    if (later->combine && strcmp(later->combine, later->reduce) != 0) return false;
+    if (reads_json)
+        put_types_by_path(from, to, &types, words);
+    else if (to->separator == written_separator(source))
+        put_types_by_position(source, to, &types, words);
+    if (!types.n) return reads_json;
+    if (!to->table.rules) to->table.rules = xcalloc(1, sizeof *to->table.rules);
+    put_bytes(&types, buf_slice(&to->table.rules->types));
+    buf_free(&to->table.rules->types);
+    to->table.rules->types = types;
+    return reads_json;
+}
+
+/* A user's mapper without a reducer keeps the order of the rows, and so may pass the last one on. */
+bool mr__handoff_may_have_totals(const struct stage *stages, uint32_t later)
+{
+    const struct job *j = &stages[later - 1].job;
+    if (!mr__program_is_built_in(j->map)) return j->format.order.map_only;
+    bool is_table = j->format.text.header || j->format.input == MR_IN_CSV;
+    return !is_table && copies_rows(j) && (later == 1 || mr__handoff_may_have_totals(stages, later - 1));
+}
+
+void mr__handoff_options(const struct handoff *h, struct mr_options *o, struct mr_settings *s, struct buf *words)
+{
+    const struct job *earlier = h->earlier;
     /* Raw output has no records, and the other two options say how the user wants the bytes to be read. */
     if (earlier->format.output == MR_OUT_RAW || s->extras.encoding || s->extras.raw_input) return;
     if (s->join.with_n) return; /* Its options also describe the other table; see connect_join(). */
-    inherit_table(earlier, o, s, words);
+    inherit_table(h, o, s, words);
     if (needs_csv(earlier, o, s)) {
         o->input_format = MR_IN_CSV;
         o->separator = (char)quoted_separator(earlier);
@@ -257,6 +333,15 @@ static int connect_join(const struct job *earlier, struct format *to, struct buf
         to->table.layout.finds_separator = false;
         to->table.join.quotes |= to->input == MR_IN_CSV;
     }
+    const struct format *from = &earlier->format;
+    bool is_divided = from->input == MR_IN_CSV || (from->separator != '\t' && !mr__divides_at_blanks(from));
+    if (!is_known && keeps_format(earlier) && is_divided) {
+        to->input = from->input;
+        to->separator = from->separator;
+        to->table.escape = from->table.escape;
+        to->table.layout.finds_separator = from->table.layout.finds_separator;
+        to->table.join.quotes |= to->input == MR_IN_CSV;
+    }
     if (is_known || !earlier->format.text.untouched) {
         free(to->text.encoding);
         to->text.encoding = NULL;
@@ -289,7 +374,8 @@ int mr__handoff_connect(struct job *earlier, struct job *later, bool asked_for_r
         to->table.csv =
             (struct csv_format){CELLS_RECORDS, from->table.csv.keeps_formulas || to->table.csv.keeps_formulas};
     from->table.csv.keeps_formulas = mr__writes_csv(from); /* No spreadsheet opens it. */
-    from->chain.omits_header = !to->text.header && (from->table.copies_header || from->table.output_header.n);
+    if (!to->text.header && (from->table.copies_header || from->table.output_header.n))
+        from->chain.header = MR_HEADER_NOWHERE;
     from->chain.hides_rows = mr__joins(from) || (from->skip_bad && mr__reads_table(from));
     to->chain.exact_lines = to->text.untouched && !asked_for_raw;
     /* CSV keeps CRLF as its line end, so it cannot be raw input. */
@@ -298,8 +384,6 @@ int mr__handoff_connect(struct job *earlier, struct job *later, bool asked_for_r
     if (to->chain.exact_csv) to->text.normalize = false;
     return 0;
 }
-
-bool mr__handoff_may_add(const struct job *j) { return !copies_rows(j) && !mr__writes_joined_rows(&j->format); }
 
 bool mr__handoff_may_pass_csv(const struct job *j)
 {

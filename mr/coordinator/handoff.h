@@ -4,14 +4,31 @@
 
 #include "mr/job/job.h"
 #include "mr/plan/split.h"
+#include "mr/plan/state/chainfile.h"
+
+/* Returns the job that describes the input of the job `later`. Both count from 0. */
+uint32_t mr__handoff_source(const struct stage *stages, uint32_t later);
+/* Returns true if a job needs the names of its columns, for itself or for the next one. */
+bool mr__handoff_needs_names(const struct mr_settings *s, bool next_needs_names);
+
+struct handoff {
+    const struct job *earlier, *source;
+    bool needs_names;
+    struct mr_query_settings *query; /* of the later job */
+};
 
 /* Adjusts the options of a job so that it reads the records of `earlier` as they were written. Appends the options that
  * it has added to `words`, for the command that reruns a task. */
-void mr__handoff_options(const struct job *earlier, struct mr_options *o, struct mr_settings *s, struct buf *words);
+void mr__handoff_options(const struct handoff *h, struct mr_options *o, struct mr_settings *s, struct buf *words);
 
-/* Appends the types of the columns that `earlier` passes on, and then those of the job itself, each with a NUL. */
-void mr__handoff_types(const struct job *earlier, const struct mr_options *o, const struct mr_settings *s,
-                       struct buf *types, struct buf *words);
+/* Returns true if a job needs what only the plan of its source shows. */
+bool mr__handoff_takes_columns(const struct job *j);
+/* Gives it that: the separator, and the type of each column by its position. `source` is the job as it was planned.
+ * Returns true if the source of `source` may have more for it. */
+bool mr__handoff_resolve(const struct job *source, struct job *later, struct buf *words);
+
+/* Returns true unless the input of the job `later` is known to have no row of totals (rows/last_row.h). */
+bool mr__handoff_may_have_totals(const struct stage *stages, uint32_t later);
 
 /* Completes both jobs after `later` was made from those options. `asked_for_raw` says that the user gave it
  * --raw-input. Returns 0, or -EINVAL and `why`. */
@@ -33,9 +50,6 @@ int mr__handoff_task(const char *input, struct job *j, struct buf *why);
  * job with this number, from 1. Returns 0, or a negative
  * error and `why`. */
 int mr__handoff_read_account(const char *output, uint32_t job, struct counters *out, struct buf *why);
-
-/* Returns true unless the job is known to keep its rows apart. */
-bool mr__handoff_may_add(const struct job *j);
 
 /* Returns true if the job may print the rows of CSV that it reads, without knowing their cells. */
 bool mr__handoff_may_pass_csv(const struct job *j);

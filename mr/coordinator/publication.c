@@ -145,6 +145,10 @@ int mr__publish_parts(struct run *r, struct counters *all, struct buf *why)
     char *tree;
     if (!mr__may_name_files(&r->job) || !names_files(r))
         return mr__output_publish(&r->place, r->o->replace, r->final_attempts, r->job.reducers, all, why);
+    if (r->settings && r->settings->pipes & MR_WRITES_PIPE) {
+        buf_printf(why, "--output - prints only the parts, so the files in $MR_FILES would be lost; give a directory");
+        return -EINVAL;
+    }
     if (r->chain && r->chain->no < r->chain->of) {
         buf_printf(why,
                    "a chain keeps only its last output, so the files in $MR_FILES would be lost; run the job after "

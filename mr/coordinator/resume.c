@@ -114,9 +114,19 @@ static int take_of_chain(struct run *r, const char *path)
     return rc;
 }
 
-/* The coordinator that published the output may have died before it synced. */
-int mr__resume_say_done(const char *path, struct buf *why)
+void mr_note_new_run(const char *output)
 {
+    if (output && access(output, F_OK) == 0) mr__jobdir_supersede(output);
+}
+
+/* The coordinator that published the output may have died before it synced. */
+int mr__resume_say_done(const char *asked, const char *path, struct buf *why)
+{
+    if (mr__jobdir_is_superseded(asked, path)) {
+        buf_printf(why, "the last run for %s has not begun a job, so the output is still that of the earlier job "
+                        "%s; start it again without --resume", asked, mr__jobdir_id(path));
+        return -ENOENT;
+    }
     int rc = file_sync_directory(path);
     if (rc == 0) rc = file_sync_parent(path);
     if (rc < 0) {
@@ -156,7 +166,7 @@ int mr__resume_take(struct run *r)
     if (rc == 0 && r->settings && r->settings->command) rc = resume_each(r, &f.job);
     if (rc == 0)
         rc = r->chain ? take_of_chain(r, path) : mr__resume_turn(path, r->o->standby, beat_ns, &r->place, &r->why);
-    if (rc == -EALREADY) rc = mr__resume_say_done(path, &r->why);
+    if (rc == -EALREADY) rc = mr__resume_say_done(r->o->resume, path, &r->why);
     if (rc == 0) {
         adopt(r, path, &f);
         r->own.output = r->place.output;

@@ -12,7 +12,7 @@ int mr__resume_take(struct run *r);
 /* What a chain has in common with a job: waits for its turn and takes over what is in the directory. -EALREADY: the output
  * has been published. Then there is only this to do: */
 int mr__resume_turn(const char *path, bool standby, uint64_t beat_ns, struct jobdir *out, struct buf *why);
-int mr__resume_say_done(const char *path, struct buf *why);        /* MR_RESUME_DONE, or the error of syncing it */
+int mr__resume_say_done(const char *asked, const char *path, struct buf *why); /* MR_RESUME_DONE, or an error */
 /* Then: what the journals say is done. */
 int mr__resume_replay(struct run *r);
 

@@ -76,6 +76,7 @@ static void report_one(void *arg, const char *path)
          *failed = own_file(path, epoch, "failed");
     const char *state = state_word(path, &l, failed);
     if (!failed && mr__jobdir_stillborn(path, &l)) failed = str_printf("it has left nothing to resume; start it again");
+    if (!failed && mr__jobdir_is_superseded("", path)) failed = str_printf("a later run for this output has not begun a job");
 
     if (l.address) l.address[strcspn(l.address, "\t")] = 0; /* what is behind it is for workers */
     if (r->json) {

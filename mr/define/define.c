@@ -78,7 +78,8 @@ static void apply_input(struct job *j, const struct mr_settings *s)
     for (char *const *word = s->command; word && *word; word++) buf_append(&j->command, *word, strlen(*word) + 1);
     f->record_lines = s->record_lines > 1 ? s->record_lines : 0;
     f->task_records = s->task_records;
-    f->table.escape = s->csv_escape == '"' ? 0 : (uint8_t)s->csv_escape;
+    if (s->query && s->query->csv_escape != '"') f->table.escape = (uint8_t)s->query->csv_escape;
+    if (s->pipes & MR_WRITES_PIPE) f->chain.header = MR_HEADER_ONCE;
     f->table.layout.finds_header = f->text.header;
     if (s->query && s->query->decimal_mark)
         f->table.layout.numbers = s->query->decimal_mark == ',' ? NUMBERS_COMMA : NUMBERS_POINT;

@@ -2,12 +2,12 @@
 #include "mr/input/diagnose.h"
 
 #include <ctype.h>
-#include <strings.h>
 
+#include "mr/cells/date.h"
 #include "mr/cells/decode.h"
 #include "mr/util.h"
 
-#define FOOTNOTES_MAX 20U
+#define TITLE_LINES_MAX 20U
 
 int mr__diagnose_text(const char *path, struct slice records, struct buf *why)
 {
@@ -47,13 +47,42 @@ int mr__diagnose_separator(const struct format *f, const char *path, struct slic
     return 0;
 }
 
+static bool has_value(struct dialect d, struct slice record)
+{
+    SCOPED_BUF space = {0}, bare = {0};
+    bool more = true, found = false;
+    while (more && !found) {
+        struct slice cell = text_trim(mr__fields_take(d, &record, &more, &space));
+        mr__number_take_sign(&cell, &bare);
+        found = mr__is_number(cell) || mr__has_date_marks(cell) || mr__looks_like_time(cell);
+    }
+    return found;
+}
+
+/* The real header is much wider than a title. Or it is wider or follows a comment, and has words above values. */
+static bool precedes_header(const struct format *f, struct slice first, struct slice records)
+{
+    struct dialect d = mr__input_dialect(f);
+    struct slice above = {0};
+    size_t named = max_u64(mr__fields_filled(d, first), 1), rows = 0, cells_above = 0;
+    for (struct format_record row; rows < TITLE_LINES_MAX && mr__format_record(f, &records, &row);) {
+        size_t cells = mr__fields_filled(d, row.text);
+        if (cells == 0) continue;
+        if (2 * named <= cells && (rows == 0 || cells == cells_above)) return true;
+        bool may_name =
+            cells == cells_above && (cells > named || (rows == 1 && mr__starts_with(first, slice_str("#"))));
+        if (may_name && !has_value(d, above) && has_value(d, row.text)) return true;
+        above = row.text;
+        cells_above = cells;
+        rows++;
+    }
+    return false;
+}
+
 int mr__diagnose_header(const struct format *f, const char *path, struct slice header, struct slice records,
                         struct buf *why)
 {
-    struct format_record next = {0};
-    struct dialect d = mr__input_dialect(f);
-    while (mr__format_record(f, &records, &next) && mr__fields_filled(d, next.text) == 0) continue;
-    if (2 * max_u64(mr__fields_filled(d, header), 1) > mr__fields_filled(d, next.text)) return 0;
+    if (!precedes_header(f, header, records)) return 0;
     buf_printf(why,
                "--header takes the first line of %s, '%s', which does not name every column; give the columns by "
                "their names, or remove any lines above the header",
@@ -108,34 +137,6 @@ int mr__diagnose_escapes(const struct format *f, const char *path, struct slice 
         return -EINVAL;
     }
     return 0;
-}
-
-static bool is_filler(uint8_t byte, uint8_t separator) { return byte <= ' ' || byte == separator || byte == '"'; }
-
-bool mr__is_totals_label(struct slice cell)
-{
-    static const char *const labels[] = {"total", "totals", "grand total", "sum", "summe", "gesamt"};
-    while (cell.n && (is_filler(cell.p[cell.n - 1], ' ') || cell.p[cell.n - 1] == ':')) cell.n--;
-    for (size_t i = 0; i < sizeof labels / sizeof *labels; i++)
-        if (cell.n == strlen(labels[i]) && strncasecmp((const char *)cell.p, labels[i], cell.n) == 0) return true;
-    return false;
-}
-
-/* A line with one cell, such as a note on the source, has no figure. */
-size_t mr__find_totals(const struct format *f, struct slice records)
-{
-    struct slice rows = records;
-    for (unsigned notes = 0; rows.n && notes <= FOOTNOTES_MAX; notes++) {
-        while (rows.n && is_filler(rows.p[rows.n - 1], f->separator)) rows.n--;
-        const uint8_t *lf = rows.n ? memrchr(rows.p, '\n', rows.n) : NULL;
-        size_t start = lf ? (size_t)(lf - rows.p) + 1 : 0;
-        struct slice cells = slice_after(rows, start);
-        while (cells.n && is_filler(cells.p[0], f->separator)) cells = slice_after(cells, 1);
-        size_t first = mr__find(cells, f->separator);
-        if (first < cells.n) return mr__is_totals_label(slice_of(cells.p, first)) ? start : records.n;
-        rows.n = start;
-    }
-    return records.n;
 }
 
 int mr__diagnose_grep_prefix(const char *path, struct slice key, struct buf *why)

@@ -19,7 +19,7 @@ int mr__diagnose_conversion(const struct source *s, struct slice records, struct
 /* Checks that the first record of a table has several fields, or none of the usual separators. */
 int mr__diagnose_separator(const struct format *f, const char *path, struct slice record, struct buf *why);
 
-/* Checks that the header is no title, which names at most half of the columns of the `records`. */
+/* Checks that the header is no title or comment above the real one, which would be among the `records`. */
 int mr__diagnose_header(const struct format *f, const char *path, struct slice header, struct slice records,
                         struct buf *why);
 
@@ -29,10 +29,6 @@ int mr__diagnose_escapes(const struct format *f, const char *path, struct slice 
 
 /* Checks that a key does not start with the FILE:OFFSET: of the application grep. */
 int mr__diagnose_grep_prefix(const char *path, struct slice key, struct buf *why);
-
-bool mr__is_totals_label(struct slice cell);
-/* Returns the offset of the last row with several cells if it has a label such as Total, or else records.n. */
-size_t mr__find_totals(const struct format *f, struct slice records);
 
 /* Describes a record for which mr__has_broken_quote() is true, and the remedy. */
 void mr__explain_broken_quote(struct dialect d, struct slice record, struct buf *why);

@@ -20,10 +20,9 @@ enum { HEAD_DATE = 1, HEAD_ZERO = MR_HEAD_ZERO, HEAD_TEXT = 0xf0, HEAD_EMPTY };
  */
 enum { STEP_TINY = 1, STEP_BELOW_ONE = 40, STEP_HUGE = 100, STEP_INFINITE };
 
-#define FORM_NUMBER      3U /* Other forms of MR_TRAIT_KIND are HEAD_DATE and the code points of signs. */
-#define FORM_TEXT        4U /* Those of times of day follow it. */
-#define UNIT_LETTERS_MAX 3U /* as in MiB */
-#define TIME_BYTES       5U /* hold twice the minutes of 10,400 years, or the nanoseconds of a minute */
+#define FORM_NUMBER 3U /* Other forms of MR_TRAIT_KIND are HEAD_DATE and the code points of signs. */
+#define FORM_TEXT   4U /* Those of times of day follow it. */
+#define TIME_BYTES  5U /* hold twice the minutes of 10,400 years, or the nanoseconds of a minute */
 
 INLINE uint8_t digit_at(const struct decimal *d, size_t at)
 {
@@ -77,6 +76,13 @@ void mr__collate_number(struct buf *out, const struct decimal *number, bool is_r
 void mr__collate_time(struct buf *out, const struct mr_time *time, bool is_reversed)
 {
     put_time(out, time, is_reversed);
+}
+
+int64_t mr__collated_minutes(struct slice encoded)
+{
+    int64_t twice = 0;
+    for (size_t i = 1; i <= TIME_BYTES && i < encoded.n; i++) twice = twice << 8 | encoded.p[i];
+    return twice / 2;
 }
 
 void mr__collate_text(struct buf *out, struct slice text, bool is_reversed)
@@ -142,23 +148,10 @@ static uint32_t put_written_time(struct collator *c, uint32_t use, uint32_t flag
     return 0;
 }
 
-/* Returns true for text such as 9 kg, 1.5K, (500) and 500-. */
-static bool looks_like_amount(struct collator *c, struct slice cell)
-{
-    if (isalpha(cell.p[0])) return false;
-    uint8_t last = cell.p[cell.n - 1];
-    bool has_brackets = cell.p[0] == '(' && last == ')', is_negative = has_brackets || last == '-';
-    struct slice number = is_negative ? slice_sub(cell, has_brackets, cell.n - 1 - has_brackets) : cell;
-    while (!is_negative && isalpha(number.p[number.n - 1])) number.n--;
-    if (number.n == cell.n || cell.n - number.n > UNIT_LETTERS_MAX) return false;
-    mr__number_take_sign(&number, &c->scratch);
-    return mr__is_number(number);
-}
-
 /* One such cell among other text, like the name 3M, has no second one with which it could be out of order. */
 static void note_text(struct collator *c, uint32_t use, struct slice cell)
 {
-    if (mr__looks_like_time(cell) || looks_like_amount(c, cell))
+    if (mr__looks_like_time(cell) || mr__looks_like_amount(cell))
         mr__forms_note(&c->forms, use, MR_TRAIT_UNREAD, 1 + crc32c(0, cell.p, cell.n) / 2, cell);
     mr__forms_note(&c->forms, use, MR_TRAIT_KIND, FORM_TEXT, cell);
 }
@@ -203,17 +196,29 @@ void mr__collator_append_cell(struct collator *c, size_t index, uint32_t flags, 
     }
 }
 
+bool mr__collator_select_typed(struct collator *c, const struct sort_key *key, uint32_t flags, struct slice line,
+                               struct mr_typed *out)
+{
+    struct sort_key first = {.from.field = key->from.field, .to.field = key->from.field, .flags = SORT_CELL};
+    struct slice after = slice_after(line, min_u64(mr__fields_length(c->dialect, line, key->from.field) + 1, line.n));
+    bool is_range = flags & SORT_TIME && key->to.field > key->from.field;
+    *out = (struct mr_typed){.is_reversed = flags & SORT_REVERSE};
+    out->text = mr__drop_padded_quotes(c->dialect, mr__collator_select(c, &first, line));
+    out->rest = c->rest;
+    if (is_range)
+        out->more = mr__fields_join(c->dialect, slice_str(""), after, key->to.field - key->from.field, &c->next);
+    return is_range || mr__key_is_field(key);
+}
+
 /* Further fields of the key decide between equal cells. */
 void mr__collator_append_typed(struct collator *c, size_t index, const struct mr_type *type, const struct sort_key *key,
                                struct slice line)
 {
-    struct sort_key first = {.from.field = key->from.field, .to.field = key->from.field, .flags = SORT_CELL};
-    struct mr_typed cell = {.is_reversed = key->flags & SORT_REVERSE};
-    cell.text = mr__drop_padded_quotes(c->dialect, mr__collator_select(c, &first, line));
-    cell.rest = c->rest;
+    struct mr_typed cell;
+    bool is_whole = mr__collator_select_typed(c, key, key->flags, line, &cell);
     bool fits = mr__type_key(type, &cell, &c->out) ||
                 (type->kind == MR_KIND_NUMBER && c->numbers && put_written_number(c, cell.text, cell.is_reversed));
     if (!fits && !c->problem.n) mr__type_complain(type, &cell, &c->problem);
-    if (fits) mr__forms_note_time(&c->forms, mr__use(MR_USE_SORT_KEY, index), &cell.time, cell.text);
-    if (!mr__key_is_field(key)) mr__collator_append(c, key->flags & SORT_REVERSE, mr__collator_select(c, key, line));
+    if (fits) mr__forms_note_sorted_time(&c->forms, mr__use(MR_USE_SORT_KEY, index), &cell.time, cell.text);
+    if (!is_whole) mr__collator_append(c, key->flags & SORT_REVERSE, mr__collator_select(c, key, line));
 }

@@ -210,7 +210,8 @@ char mr__take_name(const char **text, const char *stops, struct slice *name)
 static struct period_key take_period(struct header_index *index, struct slice *name)
 {
     if (mr__find(*name, ':') == name->n || look_up(index, *name, true)) return (struct period_key){0};
-    struct period_key key = {.period = mr__period_take(name)};
+    struct period_key key = {0};
+    key.period = mr__period_take(name, &key.zone);
     const uint8_t *dots = key.period && !look_up(index, *name, true) ? memmem(name->p, name->n, "..", 2) : NULL;
     if (!dots) return key;
     struct slice first = slice_of(name->p, (size_t)(dots - name->p)), last = slice_after(*name, first.n + 2);
@@ -308,11 +309,13 @@ uint32_t mr__find_column(struct slice name, struct dialect d, struct slice heade
     return column;
 }
 
-void mr__put_assignment(struct dialect d, struct slice header, uint32_t column, struct slice value, struct buf *out)
+void mr__put_column_word(struct dialect d, struct slice header, uint32_t column, const char *rest, struct buf *out)
 {
     SCOPED_BUF item = {0}, space = {0};
     struct slice name = text_trim(mr__drop_padded_quotes(d, mr__fields_at(d, header, column, &space)));
-    if (mr__find(name, ',') < name.n || mr__find(name, '=') < name.n)
+    bool has_operator = false;
+    for (const char *sign = ",=<>!~"; *sign; sign++) has_operator |= mr__find(name, (uint8_t)*sign) < name.n;
+    if (has_operator)
         mr__put_quoted(MR_COMMAS, "", name, &item);
     else
         put_bytes(&item, name);
@@ -320,8 +323,9 @@ void mr__put_assignment(struct dialect d, struct slice header, uint32_t column, 
         buf_clear(&item);
         buf_printf(&item, "%u", column);
     }
-    buf_printf(&item, "=%.*s", (int)value.n, value.p);
-    buf_printf(out, "%s", text_word((const char *)item.p).text);
+    buf_printf(&item, "%s", rest);
+    text_shell_quote(out, (const char *)item.p);
+    buf_printf(out, "%s", ""); /* A message may end here, and needs its NUL. */
 }
 
 const char *mr__selection_option(const struct format *f)

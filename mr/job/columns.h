@@ -32,10 +32,11 @@ bool mr__headers_alike(struct dialect da, struct slice a, struct dialect db, str
 /* The same for names in any order and letter case. */
 bool mr__headers_share_names(struct dialect d, struct slice a, struct slice b);
 
-/* A key such as hour:ts, or hour:day..time for a time in several adjacent columns. */
+/* A key such as hour:ts or hour:ts@Europe/Paris, or hour:day..time for a time in several adjacent columns. */
 struct period_key {
     enum mr_period period;
     uint32_t more_columns;
+    struct mr_zone *zone; /* NULL: UTC */
 };
 
 /* A zeroed selection is inactive. */
@@ -61,8 +62,8 @@ int mr__selection_open(const char *option, struct selection *s, struct dialect d
                        const char *path, struct buf *why);
 /* Returns the one column that a name or number selects, or 0. */
 uint32_t mr__find_column(struct slice name, struct dialect d, struct slice header);
-/* Appends a word for the shell that starts with a name or number which selects the column, and an equals sign. */
-void mr__put_assignment(struct dialect d, struct slice header, uint32_t column, struct slice value, struct buf *out);
+/* Appends a word for the shell, such as town=Oslo: a name or number that selects the column, and then `rest`. */
+void mr__put_column_word(struct dialect d, struct slice header, uint32_t column, const char *rest, struct buf *out);
 /* Resolves --columns, or the --by and --compute of a summary. A key such as hour:ts selects the column ts,
  * unless a column has that whole name. */
 int mr__selection_of_job(const struct format *f, struct selection *s, struct dialect d, struct slice header,

@@ -10,7 +10,7 @@
  *     text of each sort key
  *  4. u32 1 + the epoch whose `files-N` to use (0 in stored jobs); bytes32 path of each --file
  *  5. u8 --stateful
- *  6. In a chain: u8 the parts omit the header, the input is the previous job's CSV
+ *  6. u8 which parts have the header (0 all, 1 none, 2 the first), the input is the previous job's CSV
  *  7. u8 --pipefail
  *  8. u8 --backup-attempts
  *  9. u8 a command gets whole files in pieces
@@ -40,8 +40,8 @@
  * and 8 --by or a summary has sort keys. With 8, bytes32 their texts, each with a NUL, and u8 n, n x sort key follow.
  * --by without --compute marks a job of mr/rows/grouping.h.
  *
- * Tag 24 has u8 --comment, --fill-rows; and bytes32 each --type with a NUL. Tag 25 is a u8 1 if a later job of the
- * chain may add up the rows (absent in stored jobs).
+ * Tag 24 has u8 --comment, --fill-rows; and bytes32 each --type with a NUL. Tag 25 is a u8 1 if the input of a job
+ * in a chain may still end with a row of totals (absent in stored jobs).
  *
  * Tag 30 is the u64 split size of a plan whose cuts in CSV files are guesses. */
 #include "mr/job/extras.h"
@@ -84,7 +84,7 @@ enum tag {
     TAG_QUERY = 22,
     TAG_HIDES_ROWS = 23,
     TAG_RULES = 24,
-    TAG_SUMMED = 25,
+    TAG_TOTALS = 25,
     TAG_GUESSED_STEP = 30,
 };
 
@@ -129,8 +129,8 @@ static void code_rules(struct codec c, struct table_format *table)
 
 static void code_chain(struct codec c, struct chain_format *chain)
 {
-    if (!c.reads && !chain->omits_header && !chain->exact_csv && !chain->exact_lines) return;
-    code_at_most(c, chain->omits_header, 1);
+    if (!c.reads && !chain->header && !chain->exact_csv && !chain->exact_lines) return;
+    code_at_most(c, chain->header, MR_HEADER_ONCE);
     code_at_most(c, chain->exact_csv, 1);
     code_at_most(c, chain->exact_lines, 1);
 }
@@ -250,8 +250,8 @@ static void code_field(struct codec c, unsigned tag, struct job *j)
     case TAG_RULES:
         code_rules(c, &f->table);
         break;
-    case TAG_SUMMED:
-        code_switch(c, &f->chain.is_summed);
+    case TAG_TOTALS:
+        code_switch(c, &f->chain.may_have_totals);
         break;
     case TAG_GUESSED_STEP:
         if (c.reads || j->planning.guessed_step) code_u64(c, j->planning.guessed_step);
@@ -303,6 +303,7 @@ void mr__extras_code(struct codec c, struct job *j)
         f->window = j->memory;
         f->table.summary = mr__job_summary(j);
         decode_fields(c.in, j);
+        codec_expect(c, !c.in->bad && (!f->table.query || mr__query_complete(f)));
     } else {
         encode_fields(c.out, j);
     }

@@ -93,13 +93,16 @@ struct table_format {
     struct csv_format csv;
 };
 
+/* The next job of a chain may want no header, and a pipe wants it once. */
+enum mr_header_place { MR_HEADER_EVERYWHERE, MR_HEADER_NOWHERE, MR_HEADER_ONCE };
+
 /* handoff.h sets these for the jobs of a chain. */
 struct chain_format {
-    bool omits_header;                 /* the next job has no --header, so the parts get none */
+    enum mr_header_place header;
     bool exact_csv;                    /* the input is CSV that the previous job wrote, so it is not converted */
     bool exact_lines;                  /* the input is untouched because the previous job wrote it, but is still text */
     bool hides_rows;                   /* a join, a query or --skip-bad may keep rows of a table from the next job */
-    bool is_summed;                    /* a later job may add up the rows of this one; the coordinator sets it */
+    bool may_have_totals;              /* no earlier job has looked for a row of totals; the coordinator sets it */
 };
 
 struct format {

@@ -2,8 +2,11 @@
 #include "mr/job/forms.h"
 
 #include <stdlib.h>
+#include <strings.h>
 
+#include "mr/cells/time_format.h"
 #include "mr/job/account.h"
+#include "mr/job/columns.h"
 #include "mr/job/key_text.h"
 #include "mr/job/query.h"
 #include "mr/util.h"
@@ -27,31 +30,91 @@ void mr__forms_add(struct mr_forms *f, uint32_t slot, uint32_t form, struct slic
     if (f->account) buf_append(&f->account->evidence, &e, sizeof e);
 }
 
-/* Appends the column of a sort key as --type takes it. A summary counts the fields of its result instead of its keys.
- */
-static void put_type_advice(const struct format *f, size_t index, struct buf *why)
+/* ---- advice ---- */
+
+/* The column of a sort key, as an option names it. */
+struct culprit {
+    struct dialect dialect;
+    struct slice header;
+    uint32_t column; /* 0: it is not known */
+};
+
+/* A summary counts the fields of its result instead of its keys. */
+static struct culprit find_culprit(const struct format *f, size_t index)
 {
     const struct mr_query *q = f->table.query;
     size_t field = mr__summarizes(f) ? index : index < f->order.keys_n ? f->order.keys[index].from.field : 0;
     if (mr__summarizes(f) && field > q->keys_n)
         field = field - q->keys_n <= q->figures_n ? q->keys_n + q->figures[field - q->keys_n - 1].value + 1 : 0;
-    if (!field) return;
-    struct slice header = buf_slice(f->input == MR_IN_JSONL ? &q->paths : &f->table.header);
-    SCOPED_BUF item = {0}, space = {0};
-    struct dialect d = f->table.columns ? MR_COMMAS : mr__input_dialect(f);
-    struct slice name =
-        mr__fields_at(d, f->table.columns ? slice_str(f->table.columns) : header, (uint32_t)field, &space);
-    name = text_trim(mr__drop_padded_quotes(mr__input_dialect(f), name));
-    if (mr__find(name, ',') < name.n || mr__find(name, '=') < name.n)
-        mr__put_quoted(MR_COMMAS, "", name, &item);
-    else if (name.n)
-        put_bytes(&item, name);
-    else
-        buf_printf(&item, "%zu", field);
-    buf_printf(&item, "=text");
-    buf_printf(why,
-               "; give --type %s for the order of text, or a format such as %s, or write all its cells as one type",
-               text_word((const char *)item.p).text, "NAME=time:%m/%d/%Y");
+    struct culprit c = {mr__joins(f) ? MR_QUOTED_TABS : mr__input_dialect(f),
+                        buf_slice(f->input == MR_IN_JSONL ? &q->paths : &f->table.header), (uint32_t)field};
+    struct selection s;
+    SCOPED_BUF unused = {0};
+    if (!field || !f->table.columns) return c;
+    bool is_known = mr__selection_of_job(f, &s, c.dialect, c.header, "", &unused) == 0 && field <= s.count;
+    c.column = is_known ? s.columns[field - 1] : 0;
+    mr__selection_free(&s);
+    return c;
+}
+
+static void put_option(const struct culprit *c, const char *before, const char *kind, const char *value,
+                       struct buf *why)
+{
+    char *rest = str_printf(strpbrk(value, ",=\"") && !*kind ? "=%s\"%s\"" : "=%s%s", kind, value);
+    buf_printf(why, "%s ", before);
+    mr__put_column_word(c->dialect, c->header, c->column, rest, why);
+    free(rest);
+}
+
+/* Where day and month could be swapped, it names no option that could be copied without thought. */
+static void advise_format(const struct culprit *c, struct slice first, struct slice second, struct buf *why)
+{
+    SCOPED_BUF formats = {0};
+    mr__time_formats_of(first, second, &formats);
+    size_t count = mr__count(buf_slice(&formats), 0);
+    if (count == 1) put_option(c, "; give --type", "time:", (const char *)formats.p, why);
+    if (count != 1)
+        put_option(c, count ? "; give --type" : "; write all cells in one way, and give --type", "time:", "FORMAT",
+                   why);
+    for (size_t at = 0; count > 1 && at < formats.n; at += strlen((const char *)formats.p + at) + 1)
+        buf_printf(why, "%s'%s'", at ? " or " : ", where FORMAT is ", formats.p + at);
+}
+
+void mr__forms_advise_format(struct dialect d, struct slice header, uint32_t column, struct slice cell, struct buf *why)
+{
+    advise_format(&(struct culprit){d, header, column}, cell, cell, why);
+}
+
+static bool is_time(struct slice cell)
+{
+    struct mr_time time;
+    return mr__looks_like_time(cell) || (!mr__is_number(cell) && mr__time_read(cell, NULL, &time) == MR_TIME_VALID);
+}
+
+static bool is_word(const char *cell) { return !strpbrk(cell, "0123456789"); }
+
+/* Codes such as 02134 and 02134-1234 have the order of text. Amounts and times do not. */
+static void advise(const struct culprit *c, enum mr_trait trait, const char *first, const char *second, struct buf *why)
+{
+    const char *word = is_word(first) ? first : is_word(second) ? second : NULL;
+    struct slice a = slice_str(first), b = slice_str(second), value = word == first ? b : a;
+    if (word && strncasecmp(word + (*word == '-' || *word == '+'), "inf", strlen("inf")) == 0 && mr__is_number(value)) {
+        buf_printf(why, "; give its --sort-key the option g, which also orders infinities");
+    } else if (word) {
+        put_option(c, "; give --missing", "", word, why);
+        buf_printf(why, " if that cell stands for no value");
+        if (!mr__is_placeholder(slice_str(word)))
+            put_option(c, "; if the column has names, give --type", "text", "", why);
+    } else if (is_time(a) && is_time(b)) {
+        advise_format(c, a, b, why);
+    } else if (trait == MR_TRAIT_UNREAD || is_time(a) || is_time(b) || mr__looks_like_amount(a) ||
+               mr__looks_like_amount(b)) {
+        buf_printf(why, "; write all cells as plain numbers in one unit, or as times of one format");
+        put_option(c, "; if they are names or codes, give --type", "text", "", why);
+    } else {
+        put_option(c, "; if they are names or codes, give --type", "text", "", why);
+        buf_printf(why, "; otherwise correct the cell");
+    }
 }
 
 static void explain(const struct format *f, const struct mr_evidence *first, const struct mr_evidence *other,
@@ -67,11 +130,15 @@ static void explain(const struct format *f, const struct mr_evidence *first, con
                           "that field, as in --type 'NAME=time:%F %T'",
         [MR_TRAIT_SIGN] = "which differ in a currency or percent sign and have no common order or sum; a sign is read "
                           "only if every number has it, so give all of them the same sign",
-        [MR_TRAIT_UNREAD] = "each of which looks like an amount or a time, but has no certain value"};
+        [MR_TRAIT_UNREAD] = "each of which looks like an amount or a time, but has no certain value",
+        [MR_TRAIT_REPEAT] =
+            "each of which occurs twice at a change of the clocks, so their order is not certain; " MR_REPEAT_ADVICE};
     uint32_t slot = first->role - FIRST_ROLE, trait = slot % MR_TRAITS;
     buf_printf(why, "a column has both '%s' and ", text_show(slice_str(first->example.cell)).text);
     buf_printf(why, "'%s', %s", text_show(slice_str(other->example.cell)).text, problems[trait]);
-    if (trait == MR_TRAIT_KIND || trait == MR_TRAIT_UNREAD) put_type_advice(f, slot / MR_TRAITS / MR_USES, why);
+    if (trait != MR_TRAIT_KIND && trait != MR_TRAIT_UNREAD) return;
+    struct culprit culprit = find_culprit(f, slot / MR_TRAITS / MR_USES);
+    if (culprit.column) advise(&culprit, trait, first->example.cell, other->example.cell, why);
 }
 
 bool mr__forms_explain(const struct format *f, const struct mr_evidence *all, size_t count,

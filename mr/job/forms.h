@@ -6,6 +6,7 @@
 #define QFS_MR_JOB_FORMS_H
 
 #include "mr/cells/date.h"
+#include "mr/cells/fields.h"
 
 struct format;
 struct mr_account;
@@ -22,6 +23,7 @@ enum mr_trait {
     MR_TRAIT_ZONE,   /* whether the number after a time is read as its zone */
     MR_TRAIT_SIGN,   /* the currency or percent sign of a number, or its absence */
     MR_TRAIT_UNREAD, /* the checksum of a cell that would sort as text, but looks like 9 kg or 12/31/2023 */
+    MR_TRAIT_REPEAT, /* a sorted time that the clocks show twice */
     MR_TRAITS
 };
 
@@ -53,6 +55,19 @@ static inline void mr__forms_note_time(struct mr_forms *f, uint32_t use, const s
     if (time->unit) mr__forms_note(f, use, MR_TRAIT_UNIT, time->unit, cell);
     if (time->next.n) mr__forms_note(f, use, MR_TRAIT_ZONE, 1 + time->next_is_zone, time->next);
 }
+
+/* One time in a repeated hour has a certain place among all others. */
+static inline void mr__forms_note_sorted_time(struct mr_forms *f, uint32_t use, const struct mr_time *time,
+                                              struct slice cell)
+{
+    mr__forms_note_time(f, use, time, cell);
+    if (time->repeats_after)
+        mr__forms_note(f, use, MR_TRAIT_REPEAT, (uint32_t)(mr__time_instant(time) % (MR_FORMS_DIFFER - 4)) + 1, cell);
+}
+
+/* Appends the --type for a column whose cell looks like a time. */
+void mr__forms_advise_format(struct dialect d, struct slice header, uint32_t column, struct slice cell,
+                             struct buf *why);
 
 /* Compares the forms in the evidence of a job. Returns true and appends the problem if some column has no certain
  * reading. `place` then becomes that of a row which shows it, or NULL. */

@@ -44,9 +44,12 @@ static bool add_name(struct buf *list, struct slice name)
 static bool add_key(struct buf *list, struct slice name)
 {
     struct slice column = name;
-    enum mr_period period = mr__period_take(&column);
+    enum mr_period period = mr__period_take(&column, NULL);
     if (!period || column.n == 0 || column.p[0] != '"') return add_name(list, name);
-    char *quoted = str_printf("\"%s:%.*s", mr__period_name(period), (int)column.n - 1, column.p + 1);
+    struct slice zone = slice_after(name, (size_t)(column.p + column.n - name.p));
+    if (column.n < 2 || column.p[column.n - 1] != '"') return false;
+    char *quoted =
+        str_printf("\"%s:%.*s%.*s\"", mr__period_name(period), (int)column.n - 2, column.p + 1, (int)zone.n, zone.p);
     bool ok = add_name(list, slice_str(quoted));
     free(quoted);
     return ok;
@@ -57,7 +60,7 @@ static bool names_period(const char *by)
     struct slice name;
     for (bool more = by != NULL; more;) {
         more = mr__take_name(&by, ",", &name);
-        if (mr__period_take(&name)) return true;
+        if (mr__period_take(&name, NULL)) return true;
     }
     return false;
 }
@@ -171,10 +174,10 @@ static bool is_emptied(const struct mr_query *q, const struct mr_condition *c)
 }
 
 /* With !=, a text that no cell has would keep every row. */
-static const char *check_text(const struct format *f, const struct mr_condition *c)
+static const char *check_text(const struct format *f, const struct mr_condition *c, bool may_inherit)
 {
     struct slice v = c->value;
-    if (c->needs_type && !mr__rules(f)->types.n) return MR_EXPECTED_BOUND;
+    if (c->needs_type && !mr__rules(f)->types.n && !may_inherit) return MR_EXPECTED_BOUND;
     if (c->test != MR_TEST_TEXT) return NULL;
     if (is_emptied(f->table.query, c)) return "no text after the =, because --missing makes such a cell empty";
     bool is_quoted = v.n > 1 && strchr("\"'", v.p[0]) && v.p[v.n - 1] == v.p[0];
@@ -229,7 +232,7 @@ static void add_columns(const struct format *f, struct buf *list)
     const char *by = q->by;
     for (size_t i = 0; q->has_periods && i < q->keys_n; i++) {
         mr__take_name(&by, ",", &name);
-        mr__period_take(&name);
+        mr__period_take(&name, NULL);
         add_name(list, name);
     }
     if (q->has_periods) columns = slice_after(columns, mr__fields_length(MR_COMMAS, columns, (uint32_t)q->keys_n));
@@ -289,7 +292,8 @@ int mr__query_define(struct job *j, const struct mr_settings *s, struct buf *why
     for (size_t i = 0; i < given->where_n; i++) buf_append(&q->where, given->where[i], strlen(given->where[i]) + 1);
     int rc = parse(&j->format, true, why);
     for (size_t i = 0; rc == 0 && i < q->conditions_n; i++)
-        rc = verdict("--where", q->conditions[i].text, check_text(&j->format, &q->conditions[i]), why);
+        rc = verdict("--where", q->conditions[i].text, check_text(&j->format, &q->conditions[i], given->inherits_types),
+                     why);
     return rc < 0 ? rc : mr__query_compile(q, why);
 }
 
@@ -356,7 +360,6 @@ void mr__query_code(struct codec c, struct format *f)
 {
     if (c.reads) f->table.query = xcalloc(1, sizeof *f->table.query);
     struct mr_query *q = f->table.query;
-    SCOPED_BUF unused = {0};
     uint8_t flags = (q->blanks ? HAS_BLANKS : 0) | (q->has_periods ? HAS_PERIODS : 0) | (q->order.n ? HAS_ORDER : 0);
     mr__code_text(c, &q->by);
     mr__code_text(c, &q->compute);
@@ -370,7 +373,13 @@ void mr__query_code(struct codec c, struct format *f)
     q->has_periods = flags & HAS_PERIODS;
     codec_expect(c, (!q->has_periods || q->by) && (!mr__sorts_groups(f) || f->table.columns));
     codec_expect(c, !q->blanks || f->separator == ' ');
-    codec_expect(c, (!q->where.n || !q->where.p[q->where.n - 1]) && parse(f, false, &unused) >= 0);
+    codec_expect(c, !q->where.n || !q->where.p[q->where.n - 1]);
+}
+
+bool mr__query_complete(struct format *f)
+{
+    SCOPED_BUF unused = {0};
+    return parse(f, false, &unused) >= 0;
 }
 
 bool mr__query_reads_numbers(const struct mr_query *q)

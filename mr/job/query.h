@@ -135,8 +135,10 @@ int mr__query_drop_periods(struct format *f, struct buf *why);
 int mr__query_compile(struct mr_query *q, struct buf *why);
 void mr__query_free(struct mr_query *q);
 
-/* Reading fails if a field is invalid. The format's other fields must have been read. */
+/* Reading fails if a field is invalid. */
 void mr__query_code(struct codec c, struct format *f);
+/* Parses the options of a query once its whole format has been read. Returns false if they are invalid. */
+bool mr__query_complete(struct format *f);
 /* Returns true if the programs of a decoded job agree with its query. */
 bool mr__query_is_sane(const struct job *j);
 

@@ -9,6 +9,7 @@
 
 struct decimal;
 struct mr_type;
+struct mr_typed;
 
 #define MR_SORT_KEYS_MAX 16U
 
@@ -107,7 +108,14 @@ void mr__collator_append_cell(struct collator *c, size_t index, uint32_t flags, 
 /* The same for a cell whose type is known. The number must be plain, and the text may be empty. */
 void mr__collate_number(struct buf *out, const struct decimal *number, bool is_reversed);
 void mr__collate_time(struct buf *out, const struct mr_time *time, bool is_reversed);
+/* Returns the minutes of a time that was so encoded, and not reversed. */
+int64_t mr__collated_minutes(struct slice encoded);
 void mr__collate_text(struct buf *out, struct slice text, bool is_reversed);
+
+/* Selects the cell of a key with a type, and the further fields that belong to its time. Returns false if the key has
+ * further fields which do not. */
+bool mr__collator_select_typed(struct collator *c, const struct sort_key *key, uint32_t flags, struct slice line,
+                               struct mr_typed *out);
 
 /* Selects the sort key `index` from a line and appends it, if its first field has this type. */
 void mr__collator_append_typed(struct collator *c, size_t index, const struct mr_type *type, const struct sort_key *key,

@@ -25,7 +25,8 @@ static void put_name(const struct names *names, size_t index, char joint, struct
         names->dialect, mr__fields_at(names->dialect, names->record, (uint32_t)column + 1, &space)));
     const char *prefix = figure ? mr__figure_name(q, figure) : NULL;
     if (!figure && q->has_periods)
-        prefix = mr__period_name(names->selection ? names->selection->periods[index].period : mr__period_take(&name));
+        prefix =
+            mr__period_name(names->selection ? names->selection->periods[index].period : mr__period_take(&name, NULL));
     if (prefix) put_bytes(out, slice_str(prefix));
     if (!figure || figure->function != MR_ROW_COUNT) {
         if (prefix) put_u8(out, (uint8_t)joint);

@@ -76,9 +76,10 @@ static bool offer_text(struct mr_totals *t, struct slice text)
     *(is_number ? &rest->has_numbers : &rest->has_dates) = true;
     for (int smallest = 0; smallest < 2; smallest++) {
         struct buf *best = smallest ? &rest->min : &rest->max;
-        if (is_ranked   ? best->n && (slice_cmp(text, buf_slice(best)) < 0) != smallest
-            : is_number ? mr__decimal_parse(buf_slice(best), &other) && !mr__decimal_beats(&number, &other, smallest)
-                        : !date_beats(text, &time, buf_slice(best), smallest))
+        if (is_ranked) mr__ranked_offer(best, text, smallest);
+        if (is_ranked ||
+            (is_number ? mr__decimal_parse(buf_slice(best), &other) && !mr__decimal_beats(&number, &other, smallest)
+                       : !date_beats(text, &time, buf_slice(best), smallest)))
             continue;
         buf_clear(best);
         put_bytes(best, text);
@@ -255,7 +256,7 @@ static bool print_long(struct mr_totals *t, enum mr_function function, struct bu
     struct slice best = buf_slice(function == MR_MIN ? &t->rest->min : &t->rest->max);
     if (t->rest->has_dates) {
         put_bytes(out, mr__is_ranked(best) ? mr__ranked_text(best) : best);
-        return !t->rest->has_numbers;
+        return !t->rest->has_numbers && mr__ranked_is_certain(best);
     }
     mr__sum_init(&result);
     if (function == MR_SUM || function == MR_MEAN) {
@@ -298,3 +299,5 @@ bool mr__totals_print(struct mr_totals *t, enum mr_function function, struct buf
     put_bytes(out, mr__fixed_print(&result, space));
     return true;
 }
+
+bool mr__totals_are_mixed(const struct mr_totals *t) { return t->rest && t->rest->has_dates && t->rest->has_numbers; }

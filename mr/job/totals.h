@@ -46,7 +46,11 @@ void mr__totals_encode(struct buf *b, const struct mr_totals *t);
 /* Takes encoded totals off `in` and adds them. Returns false if they are invalid. */
 bool mr__totals_merge(struct mr_totals *t, struct slice *in);
 
-/* Appends a figure as the reducer of that name prints it. Returns false if there are both dates and numbers. */
+/* Appends a figure as the reducer of that name prints it. Returns false if it is a contested extreme (types.h), or
+ * if the totals are mixed. */
 bool mr__totals_print(struct mr_totals *t, enum mr_function function, struct buf *out);
+
+/* After that failure, returns true if there are both dates and numbers. */
+bool mr__totals_are_mixed(const struct mr_totals *t);
 
 #endif

@@ -1,4 +1,4 @@
-/* types.h - the option --type COLUMN=text|number|time[:FORMAT[@YEAR][@ZONE]].
+/* types.h - the option --type COLUMN=text|number|time[:FORMAT] (cells/time_format.h).
  *
  * A cell with a type has a key that memcmp() orders. Sorting, conditions, min and max all compare such keys. For
  * groups and joins, equal values also have one spelling. */
@@ -47,6 +47,8 @@ struct mr_field_types {
 
 struct mr_field_types *mr__field_types_new(const struct format *f);
 void mr__field_types_free(struct mr_field_types *t);
+/* Returns the type of a field in the result of a summary. Keys other than periods keep theirs, as do min and max. */
+const struct mr_type *mr__type_of_figure(const struct mr_field_types *t, const struct mr_query *q, uint32_t field);
 
 /* `type` may be NULL. Returns true if equal values of its column may be written in several ways. */
 static inline bool mr__type_spells(const struct mr_type *type) { return type && type->kind != MR_KIND_TEXT; }
@@ -56,7 +58,7 @@ static inline bool mr__type_ranks(const struct mr_type *type) { return type && t
 static inline bool mr__key_takes_type(const struct sort_key *key, uint32_t flags, const struct mr_type *type)
 {
     if (!type || key->from.character > 1 || key->to.character) return false;
-    if (type->kind == MR_KIND_TIME && key->to.field <= key->from.field) flags &= ~(uint32_t)SORT_TIME;
+    if (type->kind == MR_KIND_TIME && (type->format || key->to.field <= key->from.field)) flags &= ~(uint32_t)SORT_TIME;
     return mr__sorts_plainly(flags) || mr__sorts_by_value(flags);
 }
 /* Returns the type by which a sort key with these flags orders its field of a selection, or NULL. */
@@ -76,6 +78,7 @@ enum mr_spelling {
 struct mr_typed {
     struct slice text; /* without quotes */
     struct slice rest; /* the fields of a log in which a time may continue; may be zeroed */
+    struct slice more; /* instead, those of a range such as day,time, which all belong to a time with a format */
     bool is_reversed;
     enum mr_spelling spelling;
     enum mr_time_fault fault; /* becomes that of a time */
@@ -84,22 +87,35 @@ struct mr_typed {
 
 /* Returns false if the format lacks the day or the month that the period would print. */
 bool mr__type_has_period(const struct mr_type *type, enum mr_period period);
-enum mr_time_fault mr__type_time(const struct mr_type *type, struct slice text, struct slice rest, struct mr_time *out);
+/* Sets the time of the cell. */
+enum mr_time_fault mr__type_time(const struct mr_type *type, struct mr_typed *cell);
 /* Appends the key of a cell, whose number must be plain. Empty cells come last. Returns false if it has another type.
  */
 bool mr__type_key(const struct mr_type *type, struct mr_typed *cell, struct buf *out);
+/* The same for the value of a condition. A time may also be one of date.h, and has the zone of its column. */
+bool mr__type_bound(const struct mr_type *type, struct mr_typed *bound, struct buf *out);
 /* Appends the reason why such a cell was refused. */
 void mr__type_complain(const struct mr_type *type, const struct mr_typed *cell, struct buf *why);
 
-/* For min and max, a ranked cell is this byte, its key, the text to print, and the u32 length of that text. */
-#define MR_RANKED '\1'
+/* For min and max, a ranked cell is this byte, its key, the text to print, and the u32 length of that text with
+ * these flags. */
+#define MR_RANKED           '\1'
+#define MR_RANKED_REPEATS   (1U << 31) /* The clocks show its time twice. */
+#define MR_RANKED_CONTESTED (1U << 30) /* Another time of that hour may be the real extreme. */
+#define MR_RANKED_FLAGS     (MR_RANKED_REPEATS | MR_RANKED_CONTESTED)
 
 static inline bool mr__is_ranked(struct slice text) { return text.n > sizeof(uint32_t) && text.p[0] == MR_RANKED; }
 
 static inline struct slice mr__ranked_text(struct slice ranked)
 {
-    size_t end = ranked.n - sizeof(uint32_t), length = min_u64(load_u32(ranked.p + end), end);
+    size_t end = ranked.n - sizeof(uint32_t), length = min_u64(load_u32(ranked.p + end) & ~MR_RANKED_FLAGS, end);
     return slice_sub(ranked, end - length, length);
 }
+
+/* Makes `cell` the minimum or maximum if it beats `best`, which may be empty. */
+void mr__ranked_offer(struct buf *best, struct slice cell, bool smallest);
+/* Returns false for an extreme that is contested. */
+bool mr__ranked_is_certain(struct slice cell);
+#define MR_CONTESTED_TEXT "lies in an hour that the clocks repeat, as does another time; " MR_REPEAT_ADVICE
 
 #endif

@@ -12,7 +12,7 @@
 #include "mr/job/key_text.h"
 #include "mr/job/warning.h"
 #include "mr/input/diagnose.h"
-#include "mr/rows/rows.h"
+#include "mr/rows/last_row.h"
 #include "mr/util.h"
 
 struct rows {
@@ -269,7 +269,8 @@ static int give_row(struct rows *r)
         mr__rows_count_tested(common, line, NULL);
         if (query->missing) divide(r, mr__rows_empty_missing(common, r->record, NULL));
     }
-    if (common->records->needs_care && mr__rows_holds_totals(common, r->record)) return skip_or_fail(r);
+    if (common->records->needs_care && mr__rows_holds_totals(common, r->record, r->scan->side == MR_JOIN_INPUT))
+        return skip_or_fail(r);
     struct slice key;
     if (!find_key(r, &key)) return skip_or_fail(r);
     if (r->summary) return give_cells(r, key);
@@ -304,6 +305,7 @@ static int scan_rows(struct rows *r, const struct mr_join_table *table)
         return -EINVAL;
     }
     set_width(r, table->width);
+    r->common->records->minds_totals = true;
     r->common->missing->keys = r->keys->columns;
     r->common->missing->keys_n = r->keys->count;
     if (mr__summarizes(r->scan->format)) r->summary = mr__join_summary_new(r->common, r->scan->side, r->keys);

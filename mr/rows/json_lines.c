@@ -12,7 +12,8 @@ static bool has_period_member(struct mr_json_row *json, struct slice line, struc
 {
     for (const struct mr_json_cell *cell = json->cells; cell < json->cells + json->count; cell++) {
         struct slice column = cell->path;
-        if (!mr__period_take(&column) || !memmem(line.p, line.n, cell->path.p, mr__find(cell->path, ':') + 1)) continue;
+        if (!mr__period_take(&column, NULL) || !memmem(line.p, line.n, cell->path.p, mr__find(cell->path, ':') + 1))
+            continue;
         buf_clear(row);
         if (mr__json_row_read(json, line, row) == MR_JSON_VALID && cell->is_present) return true;
     }

@@ -336,7 +336,7 @@ INLINE bool append_sort_key(struct mr_pass *p, const struct mr_row *row, struct 
     if (field->type) {
         struct mr_typed typed = {
             .text = cell, .rest = fields_after(row, text, field->index), .is_reversed = field->flags & SORT_REVERSE};
-        return mr__rows_typed_key(p->rows, field->type, field->column, &typed, &c->out);
+        return mr__rows_sort_key(p->rows, field->type, field->column, &typed, &c->out);
     }
     if (field->column && !mr__rows_sort_number(p->rows, field->column, field->flags, &cell)) return false;
     if (p->dialect.separator == ' ') c->rest = fields_after(row, text, field->index);

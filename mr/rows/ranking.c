@@ -19,18 +19,6 @@ struct mr_ranking {
     struct format *plain; /* for the collector, which needs only the limit */
 };
 
-/* Keys other than periods keep the type of their column, and so do min and max. */
-static const struct mr_type *type_of_field(const struct mr_ranking *r, uint32_t field)
-{
-    const struct mr_query *q = r->format->table.query;
-    const struct mr_field_types *t = r->collator.types;
-    if (!t || field > q->keys_n + q->figures_n) return NULL;
-    if (field <= q->keys_n) return mr__type_of_field(&t->types, &t->columns, field);
-    const struct mr_figure *figure = &q->figures[field - q->keys_n - 1];
-    if (figure->function != MR_MIN && figure->function != MR_MAX) return NULL;
-    return mr__type_of_field(&t->types, &t->columns, (uint32_t)(q->keys_n + figure->value + 1));
-}
-
 /* Figures have a decimal point, as do keys with a type, while other keys are copied from the input. Without options,
  * each column sorts by value. */
 static void append_rank(struct mr_ranking *r, struct sort_key key, struct slice row)
@@ -42,7 +30,8 @@ static void append_rank(struct mr_ranking *r, struct sort_key key, struct slice 
     for (; key.from.field <= last; key.from.field++) {
         if (by_value) key.to.field = key.from.field;
         c->numbers = key.from.field > q->keys_n ? NUMBERS_UNCHANGED : mr__cell_numbers(r->format);
-        const struct mr_type *type = by_value || key.flags & SORT_TIME ? type_of_field(r, key.from.field) : NULL;
+        const struct mr_type *type =
+            c->types && (by_value || key.flags & SORT_TIME) ? mr__type_of_figure(c->types, q, key.from.field) : NULL;
         if (mr__key_takes_type(&key, key.flags, type))
             mr__collator_append_typed(c, key.from.field, type, &key, row);
         else

@@ -207,7 +207,16 @@ int mr__records_next(struct mr_records *r, struct slice *chunk, uint64_t *offset
     *chunk = slice_of(r->rest.p, length);
     *offset = r->at;
     skip(r, length);
-    size_t totals = has_rows(f) && (r->rest.n || mr__split_ends_file(r->in)) ? mr__find_totals(f, *chunk) : length;
-    if (totals < length) r->totals = *offset + totals;
+    r->ends_table = r->minds_totals && has_rows(f) && (r->rest.n || mr__split_ends_file(r->in));
     return 1;
+}
+
+void mr__records_end_search(struct mr_records *r, struct mr_records *search, int rc)
+{
+    if (rc < 0 && !r->error) {
+        r->error = rc;
+        put_bytes(&r->failure, buf_slice(&search->failure));
+    }
+    mr__split_close(search->in);
+    buf_free(&search->failure);
 }

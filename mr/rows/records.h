@@ -11,15 +11,17 @@
 
 #define MR_NO_TOTALS UINT64_MAX
 
-/* The caller sets the first three fields, and zeroes the others. */
+/* The caller sets the first four fields, and zeroes the others. */
 struct mr_records {
     struct split_reader *in;
     const char *path; /* for messages */
     const struct mr_types *types;
+    bool minds_totals; /* last_row.h applies to the mapper */
 
     /* Of the last chunk: */
     uint64_t taken;  /* as in mr__split_taken() */
-    uint64_t totals; /* the offset of a row that ends its table and has a label such as Total */
+    uint64_t totals; /* last_row.h: the offset of a row of totals */
+    bool ends_table; /* with `minds_totals`: no row follows it before the next header or comment */
     bool is_ascii;
     bool has_invalid_text; /* It may have bytes that are not UTF-8, although the job reads text. */
     bool is_mostly_utf8;   /* It is set only with `has_invalid_text`. */
@@ -38,5 +40,7 @@ struct mr_records {
 
 /* Works like mr__split_next(). */
 int mr__records_next(struct mr_records *r, struct slice *chunk, uint64_t *offset, struct buf *why);
+/* Closes a second reader of the same file. If `rc` is negative, its failure becomes that of `r`. */
+void mr__records_end_search(struct mr_records *r, struct mr_records *search, int rc);
 
 #endif

@@ -53,9 +53,7 @@ static int find_extreme(struct mr_ctx *c, enum mr_summary summary, struct mr_byt
     for (struct mr_bytes value; values->next(values, &value);) {
         if (text_trim(text_of(value)).n == 0) continue;
         if (mr__is_ranked(text_of(value)) && mr__rules(mr__context_task(c)->format)->types.n) {
-            if (text->n && (slice_cmp(text_of(value), buf_slice(text)) < 0) != (summary == MR_SUMMARY_MIN)) continue;
-            buf_clear(text);
-            put_bytes(text, text_of(value));
+            mr__ranked_offer(text, text_of(value), summary == MR_SUMMARY_MIN);
             continue;
         }
         if (!mr__decimal_parse(text_of(value), &number)) return refuse(c, summary, key, value);
@@ -83,7 +81,10 @@ static int emit_extreme(struct mr_ctx *c, enum mr_summary summary, bool is_final
         mr__sum_free(&sum);
     }
     struct slice printed = buf_slice(&text);
-    if (result == 0) emit_result(c, key, is_final && mr__is_ranked(printed) ? mr__ranked_text(printed) : printed);
+    if (result == 0 && is_final && !mr__ranked_is_certain(printed))
+        c->fail(c, "the result for the key '%s' " MR_CONTESTED_TEXT, text_show(text_of(key)).text);
+    else if (result == 0)
+        emit_result(c, key, is_final && mr__is_ranked(printed) ? mr__ranked_text(printed) : printed);
     return result;
 }
 

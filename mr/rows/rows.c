@@ -7,6 +7,7 @@
 #include "mr/cells/pattern.h"
 #include "mr/cells/blanks.h"
 #include "mr/input/diagnose.h"
+#include "mr/rows/last_row.h"
 #include "mr/cells/scan.h"
 #include "mr/cells/date.h"
 #include "mr/input/magic.h"
@@ -80,9 +81,7 @@ static int type_condition(struct mr_rows *r, const struct mr_condition *c, struc
         column->bound.scale = MR_TERM_EMPTY;
         column->evidence.shows = 0;
     }
-    if (type && mr__type_key(type, &value, &column->typed_bound)) return 0;
-    if (type && type->format && mr__type_key(&(struct mr_type){.kind = MR_KIND_TIME}, &value, &column->typed_bound))
-        return 0;
+    if (type && mr__type_bound(type, &value, &column->typed_bound)) return 0;
     buf_printf(why, "invalid --where '%s': ", text_show(slice_str(c->text)).text);
     if (type)
         mr__type_complain(type, &value, why);
@@ -284,15 +283,6 @@ static int check_quotes(const struct mr_rows *r, uint32_t last, struct slice chu
     return -EINVAL;
 }
 
-/* Without a header, lines such as word counts may end with the word "total". */
-static bool may_have_totals(const struct mr_rows *r)
-{
-    const struct format *f = r->task->format;
-    if (f->chain.exact_csv || f->chain.exact_lines || !(r->width || f->input == MR_IN_CSV)) return false;
-    return f->sums || f->table.summary || mr__summarizes(f) || mr__sorts_groups(f) || f->chain.is_summed ||
-           (f->order.keys_n && mr__limit(f) != UINT64_MAX);
-}
-
 int mr__rows_next(struct mr_rows *r, uint32_t last, bool minds_quotes, struct slice *chunk, uint64_t *offset,
                   struct buf *why)
 {
@@ -300,7 +290,7 @@ int mr__rows_next(struct mr_rows *r, uint32_t last, bool minds_quotes, struct sl
     bool starts = r->is_first && r->records->at == 0;
     int rc = r->records->error ? r->records->error : mr__records_next(r->records, chunk, offset, why);
     if (rc <= 0) return rc;
-    if (!may_have_totals(r)) r->records->totals = MR_NO_TOTALS;
+    if (r->records->ends_table) mr__rows_find_totals(r, *chunk, *offset);
     r->records->needs_care = mr__split_may_have_broken_quote(r->in) || r->records->has_invalid_text ||
                              r->records->has_nul || r->records->totals != MR_NO_TOTALS;
     last = mr__rows_highest(r, last);
@@ -341,38 +331,6 @@ bool mr__rows_has_other_width(struct mr_rows *r, struct slice record, size_t fie
     else
         buf_printf(&r->problem, "correct it, or use --skip-bad");
     mr__rows_tally(r, MR_TALLY_BROKEN);
-    return true;
-}
-
-/* A row whose label is a key forms a group of its own, and is added to no other row. Nor does it outrank them. */
-static bool is_kept_apart(struct mr_rows *r, struct slice record)
-{
-    const struct format *f = r->task->format;
-    uint32_t label = 1;
-    if (f->chain.is_summed || f->table.join.kind > MR_JOIN_INNER) return false;
-    for (bool more = true; more && !text_trim(mr__fields_take(r->dialect, &record, &more, &r->cell)).n;) label++;
-    for (size_t i = 0; i < r->missing->keys_n; i++)
-        if (label == (r->missing->keys ? r->missing->keys[i] : i + 1)) return true;
-    if (f->order.keys_n && mr__limit(f) != UINT64_MAX) {
-        uint32_t field = f->order.keys->from.field;
-        return label == (r->missing->keys ? r->missing->keys[field - 1] : field);
-    }
-    return false;
-}
-
-/* A condition such as town=Total asks for that row. */
-bool mr__rows_holds_totals(struct mr_rows *r, struct slice record)
-{
-    if (r->place.offset != r->records->totals || is_kept_apart(r, record)) return false;
-    for (size_t i = 0; i < r->conditions_n; i++) {
-        const struct mr_condition *c = &query_of(r)->conditions[i];
-        if (c->test == MR_TEST_TEXT && c->accepts == MR_EQUAL && mr__is_totals_label(c->value)) return false;
-    }
-    buf_clear(&r->problem);
-    buf_printf(&r->problem,
-               "the last row seems to hold totals: '%s'; leave it out with --where or --skip-bad 1, or move it up if "
-               "it is data",
-               text_show(record).text);
     return true;
 }
 
@@ -421,12 +379,7 @@ static bool some_row_has_width(struct mr_rows *r, struct input_file file)
             found = mr__fields_count(r->dialect, row.text) == r->width && !mr__rows_is_blank(r, row.text);
         r->task->touch(r->task->arg, 0);
     }
-    if (rc < 0 && !r->records->error) {
-        r->records->error = rc;
-        put_bytes(&r->records->failure, buf_slice(&whole.failure));
-    }
-    mr__split_close(whole.in);
-    buf_free(&whole.failure);
+    mr__records_end_search(r->records, &whole, rc);
     return found || rc < 0;
 }
 
@@ -609,8 +562,18 @@ bool mr__rows_typed_key(struct mr_rows *r, const struct mr_type *type, struct mr
     }
     buf_clear(&r->problem);
     mr__type_complain(type, cell, &r->problem);
+    r->is_ambiguous |= cell->fault == MR_TIME_REPEATED;
     mr__rows_advise(r, type->column, cell->text, &r->problem);
     return false;
+}
+
+bool mr__rows_sort_key(struct mr_rows *r, const struct mr_type *type, struct mr_column *column, struct mr_typed *cell,
+                       struct buf *out)
+{
+    if (!mr__rows_typed_key(r, type, column, cell, out)) return false;
+    if (cell->time.repeats_after)
+        mr__forms_note_sorted_time(r->forms, r->space->typed[type - r->types->v].use, &cell->time, cell->text);
+    return true;
 }
 
 bool mr__rows_spell(struct mr_rows *r, uint32_t column, enum mr_spelling spelling, struct slice *cell,
@@ -644,7 +607,7 @@ bool mr__rows_rank(struct mr_rows *r, const struct mr_type *type, bool adds, str
         return false;
     }
     if (cell.time.taken) buf_printf(out, " %.*s", (int)cell.time.taken, cell.rest.p);
-    put_u32(out, (uint32_t)(out->n - start));
+    put_u32(out, (uint32_t)(out->n - start) | (cell.time.repeats_after ? MR_RANKED_REPEATS : 0));
     return true;
 }
 
@@ -652,30 +615,51 @@ bool mr__rows_rank(struct mr_rows *r, const struct mr_type *type, bool adds, str
 
 /* In a table, the column after a date may be unrelated to it, so a time continues only in a log. */
 static inline enum mr_time_fault read_time(struct mr_rows *r, const struct mr_type *type, uint32_t use,
-                                           struct slice cell, struct slice rest, struct mr_time *out)
+                                           struct mr_typed *cell)
 {
-    bool is_log = r->dialect.separator == ' ';
-    enum mr_time_fault fault = type ? mr__type_time(type, cell, is_log ? rest : (struct slice){0}, out)
-                                    : mr__time_read(cell, is_log ? &rest : NULL, out);
-    if (!fault) mr__forms_note_time(r->forms, use, out, cell);
+    if (r->dialect.separator != ' ') cell->rest = (struct slice){0};
+    enum mr_time_fault fault =
+        type ? mr__type_time(type, cell) : mr__time_read(cell->text, cell->rest.p ? &cell->rest : NULL, &cell->time);
+    if (!fault) mr__forms_note_time(r->forms, use, &cell->time, cell->text);
     return fault;
+}
+
+static inline bool put_period(const struct period_key *key, struct mr_time time, struct buf *out)
+{
+    bool moves = key->zone && !time.is_date;
+    if (moves && !mr__time_shift(&time, mr__zone_offset(key->zone, time.minutes - MR_1970_MINUTES))) return false;
+    mr__period_put(out, key->period, time.minutes);
+    return true;
+}
+
+/* Returns true if the second reading of a repeated time has the period that `out` has from `start` on. */
+static bool has_one_period(const struct period_key *key, struct mr_time time, struct buf *out, size_t start)
+{
+    SCOPED_BUF other = {0};
+    return mr__time_shift(&time, time.repeats_after) && put_period(key, time, &other) &&
+           slice_eq(buf_slice(&other), slice_after(buf_slice(out), start));
 }
 
 enum mr_time_fault mr__rows_period(struct mr_rows *r, const struct selection *selection, size_t key, struct slice cell,
                                    struct slice rest, struct buf *out)
 {
     const struct period_key *period = &selection->periods[key];
-    struct mr_time time;
-    if (period->more_columns && r->dialect.separator != ' ')
-        cell = mr__fields_join(r->dialect, cell, rest, period->more_columns, &r->bare);
     const struct mr_type *type = r->types->n ? mr__type_of(r->types, selection->columns[key]) : NULL;
-    enum mr_time_fault fault = read_time(r, type, mr__use(MR_USE_PERIOD, key), cell, rest, &time);
+    struct mr_typed typed = {.text = cell, .rest = rest};
+    const struct mr_time *time = &typed.time;
+    size_t start = out->n;
+    if (period->more_columns && type && type->format)
+        typed.more = mr__fields_join(r->dialect, slice_str(""), rest, period->more_columns, &r->bare);
+    else if (period->more_columns && r->dialect.separator != ' ')
+        typed.text = mr__fields_join(r->dialect, cell, rest, period->more_columns, &r->bare);
+    enum mr_time_fault fault = read_time(r, type, mr__use(MR_USE_PERIOD, key), &typed);
     if (fault) return fault;
     if (type && !mr__type_has_period(type, period->period)) return MR_TIME_NO_DAY;
-    if (time.is_date && period->period < MR_DAY) return MR_TIME_NO_CLOCK;
-    if (time.is_shifted && !mr__tallies(r->account, MR_TALLY_SHIFTED)) mr__rows_tally(r, MR_TALLY_SHIFTED);
-    mr__period_put(out, period->period, &time);
-    return MR_TIME_VALID;
+    if (time->is_date && period->period < MR_DAY) return MR_TIME_NO_CLOCK;
+    if (time->is_shifted && !period->zone && !mr__tallies(r->account, MR_TALLY_SHIFTED))
+        mr__rows_tally(r, MR_TALLY_SHIFTED);
+    if (!put_period(period, *time, out)) return MR_TIME_UNKNOWN;
+    return !time->repeats_after || has_one_period(period, *time, out, start) ? MR_TIME_VALID : MR_TIME_REPEATED;
 }
 
 void mr__rows_blame_time(struct mr_rows *r, uint32_t column, struct slice cell, enum mr_time_fault fault)
@@ -688,8 +672,8 @@ void mr__rows_blame_time(struct mr_rows *r, uint32_t column, struct slice cell, 
         buf_printf(&r->problem, "'%s' in column %s %s", text_show(cell).text, mr__rows_column_name(r, column).text,
                    mr__time_fault_text(fault));
     if (!type && fault == MR_TIME_UNKNOWN && mr__looks_like_time(cell))
-        buf_printf(&r->problem, "%s", "; give its format, as in --type NAME=time:%m/%d/%Y");
-    r->is_ambiguous |= !type && mr__time_needs_format(fault);
+        mr__forms_advise_format(r->dialect, mr__rows_names(r), column, cell, &r->problem);
+    r->is_ambiguous |= (!type || fault == MR_TIME_REPEATED) && mr__time_needs_format(fault);
 }
 
 void mr__rows_advise(struct mr_rows *r, uint32_t column, struct slice cell, struct buf *out)
@@ -701,7 +685,9 @@ void mr__rows_advise(struct mr_rows *r, uint32_t column, struct slice cell, stru
         char *text = mr__str(text_trim(cell));
         if (cell.n < TEXT_SHOWN_BYTES && !strpbrk(text, "0123456789,\"")) {
             buf_printf(out, "; --missing ");
-            mr__put_assignment(r->dialect, mr__rows_names(r), column, slice_str(text), out);
+            char *rest = str_printf("=%s", text);
+            mr__put_column_word(r->dialect, mr__rows_names(r), column, rest, out);
+            free(rest);
             buf_printf(out, " reads such cells as empty");
         }
         buf_printf(out, "; --skip-bad N leaves such records out");
@@ -865,9 +851,10 @@ static void note_dropped(struct mr_rows *r, struct mr_line line, size_t index)
 static enum mr_time_fault compare_time(struct mr_rows *r, const struct mr_condition *c, struct slice cell,
                                        struct slice rest, __int128 *order)
 {
-    struct mr_time time;
+    struct mr_typed typed = {.text = cell, .rest = rest};
     __int128 bound = mr__time_instant(&c->time);
-    enum mr_time_fault fault = read_time(r, NULL, r->columns[c - query_of(r)->conditions].use, cell, rest, &time);
+    enum mr_time_fault fault = read_time(r, NULL, r->columns[c - query_of(r)->conditions].use, &typed);
+    struct mr_time time = typed.time;
     *order = mr__time_instant(&time) - bound;
     if (!fault && time.is_date && *order < 0 && *order > -MR_DAY_NS) {
         if (*order > 60 * (__int128)NS_PER_S - MR_DAY_NS) return MR_TIME_NO_CLOCK;
@@ -883,6 +870,19 @@ static struct slice fields_after(struct mr_line line, const struct mr_column *co
     return slice_of(line.text + start, line.length - start);
 }
 
+/* Returns false and a `problem` if the second reading of a repeated time has another verdict than the first. */
+static bool is_certain(struct mr_rows *r, const struct mr_condition *c, const struct mr_column *column,
+                       struct mr_typed cell, int order)
+{
+    cell.time.minutes += cell.time.repeats_after;
+    buf_clear(&r->space->key);
+    mr__collate_time(&r->space->key, &cell.time, false);
+    if (verdict_of(c, order) == verdict_of(c, slice_cmp(buf_slice(&r->space->key), buf_slice(&column->typed_bound))))
+        return true;
+    mr__rows_blame_time(r, column->evidence.column, cell.text, MR_TIME_REPEATED);
+    return false;
+}
+
 /* An empty cell differs from every value, and is neither below nor above it. */
 static enum mr_verdict test_typed(struct mr_rows *r, const struct mr_condition *c, struct mr_line line,
                                   struct mr_column *column)
@@ -893,6 +893,7 @@ static enum mr_verdict test_typed(struct mr_rows *r, const struct mr_condition *
     buf_clear(&r->space->key);
     if (!mr__rows_typed_key(r, column->type, column, &cell, &r->space->key)) return MR_ROW_BAD;
     int order = slice_cmp(buf_slice(&r->space->key), buf_slice(&column->typed_bound));
+    if (cell.time.repeats_after && !is_certain(r, c, column, cell, order)) return MR_ROW_BAD;
     if (order == 0)
         mr__tally_note(mr__tally(r->account, MR_TALLY_EQUAL, (size_t)(column - r->columns)), &r->place, cell.text);
     return verdict_of(c, order);

@@ -112,10 +112,9 @@ int mr__rows_next(struct mr_rows *r, uint32_t last, bool minds_quotes, struct sl
 /* Makes the current row's `problem` the `error` of the records. */
 void mr__rows_fail(struct mr_rows *r);
 
-/* These three return true and a `problem` for a bad row. The first compares it with a header or first row of `width`
- * fields, and the second takes one that has passed --where. */
+/* These two return true and a `problem` for a bad row. The first compares it with a header or first row of `width`
+ * fields. */
 bool mr__rows_has_other_width(struct mr_rows *r, struct slice record, size_t fields, size_t width);
-bool mr__rows_holds_totals(struct mr_rows *r, struct slice record);
 bool mr__rows_is_invalid(struct mr_rows *r, struct slice text);
 
 /* Returns true and a `problem` if the record is a line with a NUL, or one of a log with a broken quote. */
@@ -158,6 +157,9 @@ bool mr__rows_sort_number(struct mr_rows *r, struct mr_column *column, uint32_t 
  * have that type. `column` is NULL unless it was declared. */
 bool mr__rows_typed_key(struct mr_rows *r, const struct mr_type *type, struct mr_column *column, struct mr_typed *cell,
                         struct buf *out);
+/* The same for a sort key. */
+bool mr__rows_sort_key(struct mr_rows *r, const struct mr_type *type, struct mr_column *column, struct mr_typed *cell,
+                       struct buf *out);
 /* Replaces the cell of a key with the one spelling that its --type gives to equal values, which is valid until the next
  * call. Returns false and a `problem` if the cell does not have that type. */
 bool mr__rows_spell(struct mr_rows *r, uint32_t column, enum mr_spelling spelling, struct slice *cell,

@@ -172,7 +172,12 @@ static void print_row(struct mr_ctx *c, struct slice key, uint64_t rows)
         if (q->keys_n || f > q->figures) put_u8(&s->line, '\t');
         if (f->function == MR_ROW_COUNT)
             put_bytes(&s->line, mr__decimal(digits, (int64_t)rows));
-        else if (!mr__totals_print(&s->totals[f->value], f->function, &s->line))
+        else if (mr__totals_print(&s->totals[f->value], f->function, &s->line))
+            continue;
+        else if (!mr__totals_are_mixed(&s->totals[f->value]))
+            c->fail(c, "item %zu of --compute for the key '%s' " MR_CONTESTED_TEXT, (size_t)(f - q->figures) + 1,
+                    text_show(key).text);
+        else
             c->fail(c,
                     "item %zu of --compute has both dates and numbers for the key '%s'; give --type NAME=time if "
                     "these count time since 1970, or name its placeholders with --missing",

@@ -131,7 +131,7 @@ static void write_row_of_pair(struct sink *s, struct slice key, struct slice val
 
 static void write_header(struct part *p)
 {
-    if (p->format->chain.omits_header || p->format->table.output_header.n == 0) return;
+    if (p->format->table.output_header.n == 0) return;
     if (mr__writes_csv(p->format)) {
         mr__row_of_header(&p->rows);
         return;
@@ -140,7 +140,7 @@ static void write_header(struct part *p)
     put_u8(&p->pending, '\n');
 }
 
-int mr__part_open(struct part *p, const char *path, const struct format *f, struct buf *why)
+int mr__part_open(struct part *p, const char *path, const struct format *f, bool has_header, struct buf *why)
 {
     *p = (struct part){.sink.pair = write_pair, .format = f, .to_stdout = !path, .why = why};
     if (f->output == MR_OUT_LINES) p->sink.line = p->sink.command_line = write_line;
@@ -158,7 +158,7 @@ int mr__part_open(struct part *p, const char *path, const struct format *f, stru
         return rc;
     }
     p->compressor = mr__compressor_new(f->compression);
-    write_header(p);
+    if (has_header) write_header(p);
     return 0;
 }
 

@@ -22,7 +22,7 @@ struct part {
 };
 
 /* A NULL path means stdout. Returns 0, or a negative error and `why`, which also receives later errors. */
-int mr__part_open(struct part *p, const char *path, const struct format *f, struct buf *why);
+int mr__part_open(struct part *p, const char *path, const struct format *f, bool has_header, struct buf *why);
 
 /* Appends a file of `bytes` bytes that are in the part's format. A mount shares the data instead of copying it. */
 int mr__part_append(struct part *p, const char *path, uint64_t bytes, uint64_t records);
@@ -30,5 +30,10 @@ int mr__part_append(struct part *p, const char *path, uint64_t bytes, uint64_t r
 /* Closes the file after the task ended with `rc`. A result of 0 means that the file is complete and durable: a worker
  * must not report it earlier, because a write-back mount may still lose it. */
 int mr__part_close(struct part *p, int rc, struct counters *counters);
+
+static inline bool mr__part_has_header(const struct format *f, uint32_t part)
+{
+    return f->chain.header == MR_HEADER_EVERYWHERE || (f->chain.header == MR_HEADER_ONCE && part == 0);
+}
 
 #endif

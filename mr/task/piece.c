@@ -96,8 +96,9 @@ static void write_piece(const struct piece_work *w, const struct run_source *run
     struct part out;
     char *path = mr__piece_path(w->job->attempts, &piece);
 
-    format.chain.omits_header |= !starts_part(w->job, piece.map);
-    int rc = mr__part_open(&out, path, &format, &unreported);
+    bool has_header =
+        starts_part(w->job, piece.map) && mr__part_has_header(&format, mr__job_part_of_task(w->job, piece.map));
+    int rc = mr__part_open(&out, path, &format, has_header, &unreported);
     if (rc == 0) {
         mr__access_adopt_part(path, w->job->attempts);
         rc = mr__part_close(&out, copy_runs(w, run, 1, &out, &piece), &written);
@@ -177,11 +178,9 @@ int mr__pieces_join(const struct piece_work *w)
     char *path = mr__reduce_output(w->job->attempts, t->no, t->attempt);
 
     check(t->phase == SCHED_REDUCE && t->uses_pieces);
-    if (t->pieces_n) {
-        format.chain.omits_header |= starts_part(w->job, t->pieces[0].map);
-        format.compression = MR_COMPRESS_NONE; /* The piece is compressed already. */
-    }
-    int rc = mr__part_open(&out, path, &format, &result->why);
+    bool has_header = mr__part_has_header(&format, t->no) && !(t->pieces_n && starts_part(w->job, t->pieces[0].map));
+    if (t->pieces_n) format.compression = MR_COMPRESS_NONE; /* The piece is compressed already. */
+    int rc = mr__part_open(&out, path, &format, has_header, &result->why);
     if (rc == 0) {
         mr__access_adopt_part(path, w->job->attempts);
         rc = mr__part_close(&out, append_all(w, &out, &sum), &result->counters);

@@ -6,7 +6,7 @@
 #include "mr/util.h"
 
 /* as in jobfile.c */
-#define VERSION         6u
+#define VERSION         7u
 #define VERSION_RESUMED 6u
 #define VERSION_READ    2u
 

@@ -33,6 +33,7 @@
 #define SILENCE_S  (6 * 3600) /* for a coordinator whose process cannot be looked up */
 #define BIRTH_POLLS 100 /* 5 s */
 #define POLL_US    50000
+#define SUPERSEDED "superseded"
 #define TRIES      5
 #define REMOVALS   200 /* 10 s: more than a beat */
 #define OUTPUT_MAX (64u * 1024)
@@ -719,4 +720,20 @@ int mr__jobdir_beat(struct jobdir *d)
     if (pwrite(d->beat, text, (size_t)n, 0) != n) return errno ? -errno : -EIO;
     int rc = d->above ? mr__jobdir_beat(d->above) : 0;
     return rc < 0 ? rc : mr__jobdir_mine(d);
+}
+
+void mr__jobdir_supersede(const char *output)
+{
+    SCOPED_BUF unused = {0};
+    struct job_look look = {0};
+    char *path = mr__jobdir_find(output, &unused);
+    bool is_done = path && mr__jobdir_look(path, &look) == 0 && look.state == JOB_DONE;
+    if (is_done && !mr__jobdir_inode(path, SUPERSEDED)) mr__write_new(path, SUPERSEDED, slice_str(""));
+    mr__look_free(&look);
+    free(path);
+}
+
+bool mr__jobdir_is_superseded(const char *job, const char *path)
+{
+    return !strstr(job, mr__jobdir_id(path)) && mr__jobdir_inode(path, SUPERSEDED);
 }

@@ -95,6 +95,10 @@ void mr__look_free(struct job_look *l);
 /* The directory of the job that a user means: a job's directory, an output, or an id in the current directory. Of
  * several for one output the one that lives, else the latest. NULL and `why`. free() it. */
 char *mr__jobdir_find(const char *job, struct buf *why);
+/* Marks the finished job that this output stands for as older than the last run. */
+void mr__jobdir_supersede(const char *output);
+/* Returns true if `job` has found a job with that mark in `path`, and names it only by its output. */
+bool mr__jobdir_is_superseded(const char *job, const char *path);
 /* Calls each() for every job's directory in `dir`. */
 int mr__jobdir_each(const char *dir, void (*each)(void *arg, const char *path), void *arg);
 uint32_t mr__jobdir_last_epoch(const char *path);  /* of a job that is over */

@@ -9,7 +9,7 @@
 #include "mr/util.h"
 
 /* These versions have one layout. Each keeps the release before it from running the job by other rules. */
-#define VERSION         6u
+#define VERSION         7u
 #define VERSION_RESUMED 6u /* the oldest that runs: 0.14.0 */
 #define VERSION_READ    3u /* The outputs of older jobs are still recognized by their descriptions. */
 

@@ -110,13 +110,11 @@ static void append_typed(struct sorting *s, const struct mr_type *type, const st
     struct collator *c = &s->collator;
     uint32_t field = key->from.field;
     if (x->fields) line = buf_slice(x->fields);
-    struct mr_typed cell = {.is_reversed = flags & SORT_REVERSE};
-    cell.text = mr__collator_select(c, &(struct sort_key){.from.field = field, .to.field = field}, line);
-    cell.rest = field <= x->selection->count
-                    ? mr__selection_after(x->selection, field - 1)
-                    : slice_after(line, min_u64(mr__fields_length(c->dialect, line, field) + 1, line.n));
-    if (!mr__rows_typed_key(x->rows, type, mr__rows_column(x->rows, field), &cell, &c->out)) mr__context_refuse_row(x);
-    if (!mr__key_is_field(key)) mr__collator_append(c, flags & SORT_REVERSE, mr__collator_select(c, key, line));
+    struct mr_typed cell;
+    bool is_whole = mr__collator_select_typed(c, key, flags, line, &cell);
+    if (field <= x->selection->count) cell.rest = mr__selection_after(x->selection, field - 1);
+    if (!mr__rows_sort_key(x->rows, type, mr__rows_column(x->rows, field), &cell, &c->out)) mr__context_refuse_row(x);
+    if (!is_whole) mr__collator_append(c, flags & SORT_REVERSE, mr__collator_select(c, key, line));
 }
 
 static void append_key(struct sorting *s, const struct sort_key *key, uint32_t flags, struct slice line)

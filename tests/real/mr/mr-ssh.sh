@@ -30,6 +30,11 @@ expect 0 "3 parts" on 1 "UNIT=\"it's-metres\" LARGE=\$(printf %0100000d 0) $run 
 refute grep warning <<<"$said"
 refute grep -r UNIT= .plain.mr-*
 
+say "other hosts read a pipe from the current directory, and its job leaves nothing there"
+before=$(ls -A)
+expect 0 "^word.2" on 1 "echo word word | $run --hosts host2:1 --app wc --input - --output -"
+[ "$(ls -A)" = "$before" ] || die "the job has left files: $(ls -A)"
+
 say "Ctrl-C and SIGKILL leave no process"
 interrupt INT 4 --hosts host1:1,host2:2,host3:1 --workdir "$WORK/work"
 refute grep "warning: host" "$D/log/stopped"
@@ -64,7 +69,7 @@ expect 0 "made by 2 jobs" on 1 "cd private/here; UNIT=feet $run --hosts cluster:
     --then $stage --output $WORK/mnt/chain"
 refute grep -i "warning\|error\|cannot" <<<"$said"
 [ "$(on 1 'sort -u mnt/chain/part-* | xargs')" = "host1:feet:0 host2:feet:0 host3:feet:0" ] || die "a host left the chain"
-[ "$(grep -c Accepted "$D/log/sshd2")" = 7 ] || die "the chain must log in once: $(cat "$D/log/sshd2")"
+[ "$(grep -c Accepted "$D/log/sshd2")" = 8 ] || die "the chain must log in once: $(cat "$D/log/sshd2")"
 
 say "an unreachable host, a missing mount and another release are named, and the job continues"
 printf '#!/bin/sh\necho quorumfs 0.0.9\n' >other-release

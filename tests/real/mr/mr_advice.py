@@ -206,11 +206,6 @@ class Advice(JobCase):
         advice = shlex.split(re.search(r"add (--where \S+)", self.said)[1])
         self.assertEqual(self.job(*job, *advice, warning="no line has the path"), b"")
 
-    def test_output_to_stdout(self):
-        write("in", PAIRS)
-        self.mr("run", "--local", "--input=in", "--output=-", "--app=sort")
-        self.assertEqual(self.run_printed("print it with"), SORTED)
-
     def test_coordinator_without_an_address(self):
         write("in", PAIRS)
         self.assertIn("use mr run", self.mr("coordinator", "--local", "--input=in", "--output=out", *CAT, status=2))

@@ -161,7 +161,7 @@ class Tables(JobCase):
         job = *CSV, "--compute=sum:units"
         write("in", "town,year,units\na,2024,1\nb,2024,2\nTotal,2024,3\n")
         self.refused("hold totals", *job, "--where=year=2024")
-        self.assertEqual(self.job(*job, "--where=town=Total"), b"3\n")
+        self.assertEqual(self.job(*job, "--where=town=Total", "--type=town=text"), b"3\n")
         write("in", "town,units\na,1\nb,2\nTotal,3\n\nSource: census,\n")
         self.refused("hold totals", *job)
         write("in", "town,units\na,1\nb,2\nTotal,3\nSource: census\n")

@@ -95,10 +95,10 @@ class Cells(JobCase):
 
     def test_csv_that_is_read_as_lines_is_refused(self):
         write("in", "k,v\na,1\n")
-        for earlier in (), ("--app=sort", *IN, "--output-header", "--then"):
-            job = *earlier, "--app=sort", "--header", OUT
-            self.refused("only one field.*--input-format csv", *job)
-            self.assertEqual(self.job(*job, "--input-format=csv"), b"k,v\na,1\n")
+        job = "--app=sort", "--header", OUT
+        self.refused("only one field.*--input-format csv", *job)
+        self.assertEqual(self.job(*job, "--input-format=csv"), b"k,v\na,1\n")
+        self.assertEqual(self.job("--app=sort", *IN, "--output-header", "--then", *job), b"k,v\na,1\n")
 
     def test_other_programs_are_divided_at_tabs(self):
         write("in", 'b\t"x",y\t=1\na\t\n')

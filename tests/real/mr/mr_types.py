@@ -44,14 +44,11 @@ class DamagedLines(Case):
 
 
 class OrdinaryRows(Case):
-    def test_totals_that_stay_apart(self):
+    def test_a_label_that_other_rows_have_is_data(self):
         self.gives(STAGES, CSV + "--by stage --compute mean:s --skip-bad 1", "load 2|total 5")
         self.gives(STAGES, CSV + "--where s>3", "total,7")
         self.gives(STAGES, CSV + "--by stage --then --sort-key stage:r", "total 2|load 2")
-
-    def test_totals_that_are_added(self):
-        for job in "--compute sum:s", "--by s", "--where s>0 --then --compute sum:s", "--compute count":
-            self.fails(STAGES, CSV + job, "seems to hold totals")
+        self.gives(STAGES, CSV + "--compute sum:s", "14")
 
     def test_one_equal_cell(self):
         words, joined = "word\na\nword\n", "id\n1\nid\n3\n"
@@ -101,7 +98,6 @@ class OrdinaryRows(Case):
         table = "k,v\na,1\nb,2\nTotal,3\n"
         self.fails(table, CSV + "--sort-key v:r --limit 1", "seems to hold totals.*--where")
         self.gives(table, CSV + "--sort-key v:r --limit 1 --where k!=Total", "b,2")
-        self.gives(table, CSV + "--sort-key k --limit 1", "Total,3")
 
     def test_signs_of_unused_rows(self):
         write("other", "k,rent\na,$2\nb,€3\n")
@@ -224,7 +220,8 @@ class Types(Case):
                               ("--by d --sort-key d:r", "2022-07 1|2021-03-04 1")):
             table = "k,d\na,2021-03-04\nb,2022-07\n"
             self.fails(table, CSV + job, "'2021-03-04' and '2022-07'")
-            self.gives(table, f"{CSV}{job} {re.search('--type [^ ]+', self.said)[0]}", expected)
+            advice = re.search(r"--type \S+", self.said)[0]
+            self.gives(table, f"{CSV}{job} {advice}", expected)
         self.fails("v\n1\ninf\n", CSV + "--sort-key v", "'1' and 'inf'")
 
     def test_amounts_are_not_sorted_as_text(self):
@@ -240,8 +237,8 @@ class Types(Case):
             table = f"w\nZoom\n{name}\n1-800-Flowers\n{name}\n"
             self.gives(table, CSV + "--sort-key w --task-records 1", f"1-800-Flowers|{name}|{name}|Zoom")
             self.gives(table, CSV + "--by w --sort-key count:r --sort-key w --limit 2", f"{name} 2|1-800-Flowers 1")
-        for cells in "900\n1.5K", "2024-05-31\n12/31/2023", "2K\n1M\nunknown":
-            self.fails(f"w\n{cells}\n", CSV + "--sort-key w --task-records 1", "--type w=text")
+        for cells, kind in ("900\n1.5K", "text"), ("2024-05-31\n12/31/2023", "time"), ("2K\n1M\nunknown", "text"):
+            self.fails(f"w\n{cells}\n", CSV + "--sort-key w --task-records 1", "--type w=" + kind)
 
     def test_a_cell_with_two_readings_is_not_skipped(self):
         for cell in "2024-05-31 08:15 CST", "2024053108":

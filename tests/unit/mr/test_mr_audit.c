@@ -69,9 +69,10 @@ static void a_doubtful_table_keeps_the_report(void **state)
     for (size_t i = 0; i < sizeof tables / sizeof *tables; i++) expect_counts(tables[i], 1, "a\t2\n");
 }
 
-static void a_row_of_totals_is_a_group_of_its_own(void **state)
+static void a_last_row_of_totals_keeps_the_report(void **state)
 {
-    expect_counts("k,v\na,1\nTotal,1\n", 0, "Total\t1\na\t1\n");
+    expect_counts("k,v\nTotal,1\na,1\n", 0, "Total\t1\na\t1\n");
+    expect_counts("k,v\nb,1\nTotal,1\n", 1, "Total\t1\na\t1\n");
     expect_counts("k,v,w\n,1,1\n,Total,1\n", 1, "Total\t1\na\t1\n");
 }
 
@@ -113,7 +114,7 @@ int main(void)
                                        cmocka_unit_test(a_night_without_matches_empties_the_report),
                                        cmocka_unit_test(a_doubtful_table_keeps_the_report),
                                        cmocka_unit_test(a_number_in_another_spelling_keeps_the_report),
-                                       cmocka_unit_test(a_row_of_totals_is_a_group_of_its_own),
+                                       cmocka_unit_test(a_last_row_of_totals_keeps_the_report),
                                        cmocka_unit_test(a_saved_number_stays_in_doubt),
                                        cmocka_unit_test(a_name_is_no_script)};
     return cmocka_run_group_tests(tests, test_begin, test_end);

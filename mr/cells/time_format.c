@@ -1,0 +1,354 @@
+/* time_format.c - see time_format.h. strptime(3) accepts February 31, ignores weekdays, lets a number lack digits
+ * anywhere, and is too slow for each row. */
+#include "mr/cells/time_format.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+#include <strings.h>
+#include <time.h>
+
+#include "mr/util.h"
+
+#define TEXT_MAX 256U /* of a time that spans several fields */
+#define FLAGS    "EO_-^#0123456789"
+
+/* What a conversion reads. A step of another kind matches text. */
+enum part { YEAR, MONTH, DAY, HOUR, MINUTE, SECOND, SHORT_YEAR, CENTURY, YEAR_DAY, WEEKDAY, HALF_HOUR, HALF, OFFSET };
+enum { PARTS = OFFSET + 1, FRACTION, SPACE, LITERAL };
+#define HAS(part) (1U << (part))
+
+struct step {
+    uint8_t part, letter; /* The letter of a conversion, or the byte that a literal or a fraction starts with. */
+    uint8_t digits;       /* 0: it is no number */
+    uint16_t least, most;
+};
+
+static const struct step conversions[] = {
+    {YEAR, 'Y', 4, 0, 9999},     {MONTH, 'm', 2, 1, 12},     {DAY, 'd', 2, 1, 31},       {DAY, 'e', 2, 1, 31},
+    {HOUR, 'H', 2, 0, 23},       {HOUR, 'k', 2, 0, 23},      {MINUTE, 'M', 2, 0, 59},    {SECOND, 'S', 2, 0, 60},
+    {SHORT_YEAR, 'y', 2, 0, 99}, {CENTURY, 'C', 2, 0, 99},   {YEAR_DAY, 'j', 3, 1, 366}, {WEEKDAY, 'u', 1, 1, 7},
+    {WEEKDAY, 'w', 1, 0, 6},     {HALF_HOUR, 'I', 2, 1, 12}, {HALF_HOUR, 'l', 2, 1, 12}, {MONTH, 'b', 0, 0, 0},
+    {MONTH, 'B', 0, 0, 0},       {MONTH, 'h', 0, 0, 0},      {WEEKDAY, 'a', 0, 0, 0},    {WEEKDAY, 'A', 0, 0, 0},
+    {HALF, 'p', 0, 0, 0},        {HALF, 'P', 0, 0, 0},       {OFFSET, 'z', 0, 0, 0},     {LITERAL, '%', 0, 0, 0}};
+
+struct mr_time_format {
+    struct buf steps;
+    struct buf head, tail; /* for strftime(3), each with a NUL: what precedes and follows the fraction */
+    uint8_t mark;          /* of the fraction; 0: there is none */
+    unsigned parts;        /* HAS() of each */
+    int year;              /* after the @; 0: none */
+    struct mr_zone *zone;
+    enum { EITHER, EARLIER, LATER } repeated;
+    bool has_only_digits; /* It prints each conversion with all its digits. */
+};
+
+/* ---- the format ---- */
+
+static const char *expansion_of(uint8_t letter)
+{
+    static const char *const all[] = {"F%Y-%m-%d", "D%m/%d/%y", "x%m/%d/%y",    "T%H:%M:%S",
+                                      "X%H:%M:%S", "R%H:%M",    "r%I:%M:%S %p", "c%a %b %e %H:%M:%S %Y"};
+    for (size_t i = 0; i < sizeof all / sizeof *all; i++)
+        if ((uint8_t)all[i][0] == letter) return all[i] + 1;
+    return NULL;
+}
+
+static void add_step(struct mr_time_format *f, struct step step, struct slice printed)
+{
+    buf_append(&f->steps, &step, sizeof step);
+    put_bytes(f->mark ? &f->tail : &f->head, printed);
+    f->parts |= HAS(step.part);
+}
+
+/* Returns the letter of a conversion that cannot be read, or 0. strftime(3) would print the year 0001 as 1. */
+static uint8_t add_steps(struct mr_time_format *f, const char *text)
+{
+    for (const char *end; *text; text = end) {
+        end = text + 1;
+        if (!f->mark && strchr(".,:", *text) && strncmp(end, "%f", 2) == 0) {
+            add_step(f, (struct step){.part = FRACTION, .letter = f->mark = (uint8_t)*text}, slice_str(""));
+            end += strlen("%f");
+            continue;
+        }
+        if (*text != '%') {
+            struct step step = {.part = isspace((uint8_t)*text) ? SPACE : LITERAL, .letter = (uint8_t)*text};
+            add_step(f, step, slice_of(text, 1));
+            continue;
+        }
+        end += strspn(end, FLAGS);
+        uint8_t letter = (uint8_t)*end++;
+        const struct step *step = conversions, *last = conversions + sizeof conversions / sizeof *conversions;
+        while (step < last && step->letter != letter) step++;
+        if (expansion_of(letter)) add_steps(f, expansion_of(letter));
+        if (expansion_of(letter)) continue;
+        if (step == last) return letter ? letter : '%';
+        f->has_only_digits &= step->digits && end == text + 2 && !strchr("ekl", letter);
+        add_step(f, *step, letter == 'Y' ? slice_str("%04Y") : slice_of(text, (size_t)(end - text)));
+    }
+    return 0;
+}
+
+static bool has_day(const struct mr_time_format *f) { return f->parts & (HAS(DAY) | HAS(YEAR_DAY)); }
+static bool has_month(const struct mr_time_format *f) { return f->parts & (HAS(MONTH) | HAS(YEAR_DAY)); }
+static bool has_year(const struct mr_time_format *f) { return f->year || f->parts & (HAS(YEAR) | HAS(SHORT_YEAR)); }
+static bool has_clock(const struct mr_time_format *f) { return f->parts & (HAS(HOUR) | HAS(HALF_HOUR) | HAS(MINUTE)); }
+
+static const char *check_parts(const struct mr_time_format *f, uint8_t unknown)
+{
+    if (unknown && strchr("ZUWVGg", unknown))
+        return "a format without %Z or weeks; %z reads an offset, and a name stands for itself, as in %T "
+               "ET@America/New_York";
+    if (unknown || !(has_day(f) || has_month(f) || has_clock(f) || f->parts & (HAS(YEAR) | HAS(SHORT_YEAR))))
+        return "%s alone, or a format of strptime(3) such as %d.%m.%Y or %T.%f, without %n and %t";
+    if (!(f->parts & HAS(HALF_HOUR)) != !(f->parts & HAS(HALF)))
+        return f->parts & HAS(HALF) ? "%I with %p, and not %H" : "%p with %I, or else %H";
+    if (!has_year(f) && (has_day(f) || has_month(f)))
+        return "a format with a year, or the year after it, as in %b %d %T@2024";
+    if (f->parts & HAS(WEEKDAY) && !(has_day(f) && has_month(f))) return "a weekday only beside a whole date";
+    if (f->repeated && !f->zone) return "@earlier and @later only with a zone";
+    bool suits_zone = has_day(f) && has_clock(f) && !(f->parts & HAS(OFFSET));
+    return f->zone && !suits_zone ? "a zone only after a format with a day and a time of day, and without %z" : NULL;
+}
+
+const char *mr__time_format_new(struct slice text, struct mr_time_format **out)
+{
+    struct mr_time_format *f = *out = xcalloc(1, sizeof *f);
+    for (const uint8_t *at; (at = memrchr(text.p, '@', text.n)); text.n = (size_t)(at - text.p)) {
+        struct slice word = slice_after(text, (size_t)(at - text.p) + 1);
+        int64_t year;
+        if (!f->year && word.n == strlen("2024") && mr__number(word, &year) && year > 0)
+            f->year = (int)year;
+        else if (!f->repeated && (slice_eq(word, slice_str("earlier")) || slice_eq(word, slice_str("later"))))
+            f->repeated = word.p[0] == 'e' ? EARLIER : LATER;
+        else if (f->zone || !word.n || mr__find(word, '%') < word.n)
+            break;
+        else if (!(f->zone = mr__zone_find(word)))
+            return "a year, or a zone in " MR_ZONES " such as Europe/Paris, after the @";
+    }
+    char *format = mr__str(text);
+    f->has_only_digits = true;
+    uint8_t unknown = add_steps(f, format);
+    free(format);
+    put_u8(&f->head, 0);
+    put_u8(&f->tail, 0);
+    return check_parts(f, unknown);
+}
+
+void mr__time_format_free(struct mr_time_format *f)
+{
+    if (!f) return;
+    buf_free(&f->steps);
+    buf_free(&f->head);
+    buf_free(&f->tail);
+    free(f);
+}
+
+bool mr__time_format_has(const struct mr_time_format *f, enum mr_period period)
+{
+    return period == MR_YEAR ? has_year(f) : period == MR_MONTH ? has_month(f) : has_day(f);
+}
+
+/* ---- a cell ---- */
+
+struct reading {
+    const uint8_t *start, *at, *end;
+    int values[PARTS];
+    unsigned seen; /* HAS() of those */
+    int64_t ns;
+    bool is_as_printed;
+};
+
+static inline bool at_digit(const struct reading *r) { return r->at < r->end && (uint8_t)(*r->at - '0') < 10; }
+
+/* Programs also write a no-break space, above all before PM. */
+static inline void skip_spaces(struct reading *r)
+{
+    for (size_t length = 1; length; r->at += length) {
+        struct slice left = slice_of(r->at, (size_t)(r->end - r->at));
+        if (!left.n || (left.p[0] > ' ' && isascii(left.p[0]))) return;
+        length = isspace(left.p[0])                           ? 1
+                 : mr__starts_with(left, slice_str("\u00a0")) ? strlen("\u00a0")
+                 : mr__starts_with(left, slice_str("\u202f")) ? strlen("\u202f")
+                                                              : 0;
+        r->is_as_printed &= !length;
+    }
+}
+
+/* The next three functions return a negative number if the cell has something else. */
+static inline int read_number(struct reading *r, const struct step *step)
+{
+    skip_spaces(r);
+    bool touches = r->at > r->start && isdigit(r->at[-1]);
+    unsigned digits = 0;
+    int value = 0;
+    for (; digits < step->digits && at_digit(r); digits++) value = 10 * value + (*r->at++ - '0');
+    if (digits < step->digits) r->is_as_printed = false;
+    if (digits < step->digits && (!digits || touches || step->part == YEAR)) return -1;
+    return value < step->least || value > step->most ? -1 : step->part == WEEKDAY ? value % 7 : value;
+}
+
+static int read_name(struct reading *r, enum part part)
+{
+    static const char *const halves[] = {"am", "pm", NULL};
+    const char *const *names = part == MONTH ? mr__month_names : part == WEEKDAY ? mr__weekday_names : halves;
+    for (int i = 0; names[i]; i++) {
+        for (size_t length = strlen(names[i]), least = min_u64(length, 3); length;
+             length = length > least ? least : 0) {
+            if (length > (size_t)(r->end - r->at) || strncasecmp(names[i], (const char *)r->at, length) != 0) continue;
+            r->at += length;
+            return i + (part == MONTH);
+        }
+    }
+    return -1;
+}
+
+/* It adds a day to the minutes of Z, +02, +0200 or +02:00. */
+static int read_offset(struct reading *r)
+{
+    skip_spaces(r);
+    uint8_t sign = r->at < r->end ? *r->at++ : 0;
+    if (sign != '+' && sign != '-') return toupper(sign) == 'Z' ? MR_DAY_MINUTES : -1;
+    const uint8_t *first = r->at;
+    int hours = read_number(r, &(struct step){HOUR, 'H', 2, 0, 23}), minutes = 0;
+    if (hours < 0 || r->at != first + 2) return -1;
+    if (r->end - r->at > 1 && *r->at == ':' && isdigit(r->at[1])) r->at++;
+    first = r->at;
+    if (at_digit(r) && ((minutes = read_number(r, &(struct step){MINUTE, 'M', 2, 0, 59})) < 0 || r->at != first + 2))
+        return -1;
+    return MR_DAY_MINUTES + (sign == '-' ? -1 : 1) * (60 * hours + minutes);
+}
+
+static inline bool take_step(struct reading *r, const struct step *step)
+{
+    if (step->part > PARTS) {
+        bool is_there = r->at < r->end && *r->at == step->letter;
+        if (step->part == FRACTION) {
+            if (!is_there || r->end - r->at < 2 || !isdigit(r->at[1])) return true;
+            r->at++;
+            for (int64_t unit = NS_PER_S; at_digit(r);) r->ns += (*r->at++ - '0') * (unit /= 10);
+            r->is_as_printed = false;
+            return true;
+        }
+        r->at += is_there;
+        r->is_as_printed &= is_there;
+        if (step->part == SPACE) skip_spaces(r);
+        return is_there || step->part == SPACE || (r->at < r->end && tolower(*r->at++) == tolower(step->letter));
+    }
+    int value = step->digits ? read_number(r, step) : step->part == OFFSET ? read_offset(r) : read_name(r, step->part);
+    if (value < 0 || (r->seen & HAS(step->part) && r->values[step->part] != value)) return false;
+    r->values[step->part] = value;
+    r->seen |= HAS(step->part);
+    return true;
+}
+
+static bool agrees(const struct reading *r, enum part part, int value)
+{
+    return !(r->seen & HAS(part)) || r->values[part] == value;
+}
+
+/* Returns the minutes of the cell's own clock, or -1 if its parts contradict each other or the calendar. */
+static inline int64_t minutes_of(const struct mr_time_format *f, const struct reading *r)
+{
+    const int *v = r->values, pivot = 69;
+    int century = r->seen & HAS(CENTURY) ? v[CENTURY] : v[SHORT_YEAR] < pivot ? 20 : 19;
+    int year = r->seen & HAS(YEAR) ? v[YEAR] : r->seen & HAS(SHORT_YEAR) ? 100 * century + v[SHORT_YEAR] : f->year;
+    int hour = r->seen & HAS(HALF) ? v[HALF_HOUR] % 12 + 12 * v[HALF] : v[HOUR];
+    if (!has_year(f)) year = 1970;
+    int64_t midnight = r->seen & HAS(YEAR_DAY) ? mr__midnight(year, 1, 1) + (v[YEAR_DAY] - 1L) * MR_DAY_MINUTES
+                                               : mr__midnight(year, v[MONTH], v[DAY]);
+    if (midnight < 0) return -1;
+    if (r->seen >= HAS(SHORT_YEAR)) {
+        struct mr_date date = mr__date_of(midnight);
+        if (date.year != year || !agrees(r, MONTH, date.month) || !agrees(r, DAY, date.day) || !agrees(r, HOUR, hour) ||
+            !agrees(r, WEEKDAY, mr__weekday(midnight)) || !agrees(r, SHORT_YEAR, year % 100) ||
+            !agrees(r, CENTURY, year / 100))
+            return -1;
+    }
+    return midnight + 60L * hour + v[MINUTE];
+}
+
+static void print(const struct mr_time_format *f, const struct mr_time *time, struct buf *out)
+{
+    char text[2 * TEXT_MAX];
+    struct tm tm;
+    gmtime_r(&(time_t){60 * (time->minutes - MR_1970_MINUTES)}, &tm);
+    tm.tm_sec = (int)(time->ns / (int64_t)NS_PER_S);
+    buf_append(out, text, strftime(text, sizeof text, (const char *)f->head.p, &tm));
+    mr__time_put_fraction(out, f->mark, time);
+    buf_append(out, text, strftime(text, sizeof text, (const char *)f->tail.p, &tm));
+}
+
+/* In a log, the next field may change the hour that the format has read. */
+static bool ends_well(const struct mr_time_format *f, struct reading r)
+{
+    if (r.at == r.end) return true;
+    if (!isblank(*r.at)) return false;
+    skip_spaces(&r);
+    return !(f->parts & HAS(HOUR)) || read_name(&r, HALF) < 0 || (r.at < r.end && *r.at != ' ');
+}
+
+enum mr_time_fault mr__time_format_read(const struct mr_time_format *f, struct slice cell, struct slice rest,
+                                        struct mr_time *out, struct buf *spelled)
+{
+    uint8_t joined[TEXT_MAX];
+    struct slice text = cell;
+    if (rest.n && cell.n < sizeof joined) {
+        text = slice_of(joined, min_u64(cell.n + 1 + rest.n, sizeof joined));
+        memcpy(joined, cell.p, cell.n);
+        joined[cell.n] = ' ';
+        memcpy(joined + cell.n + 1, rest.p, text.n - cell.n - 1);
+    }
+    struct reading r = {text.p, text.p, text.p + text.n, {[MONTH] = 1, [DAY] = 1}, .is_as_printed = f->has_only_digits};
+    const struct step *step = (const struct step *)f->steps.p, *end = step + f->steps.n / sizeof *step;
+    while (step < end && take_step(&r, step)) step++;
+    size_t length = (size_t)(r.at - text.p);
+    *out = (struct mr_time){.ns = r.ns + r.values[SECOND] * (int64_t)NS_PER_S, .is_date = !has_clock(f)};
+    if (step < end || length < cell.n || !ends_well(f, r) || (out->minutes = minutes_of(f, &r)) < 0)
+        return MR_TIME_UNKNOWN;
+    out->taken = max_u64(length, cell.n + 1) - (cell.n + 1);
+    out->has_offset = r.seen & HAS(OFFSET);
+    if (out->has_offset && !mr__time_shift(out, MR_DAY_MINUTES - r.values[OFFSET])) return MR_TIME_UNKNOWN;
+    if (spelled && r.is_as_printed) buf_append(spelled, text.p, length);
+    if (spelled && !r.is_as_printed) print(f, out, spelled);
+    return mr__time_format_place(f, out);
+}
+
+enum mr_time_fault mr__time_format_place(const struct mr_time_format *f, struct mr_time *time)
+{
+    int earlier, later;
+    if (!f->zone || time->has_offset) return MR_TIME_VALID;
+    if (!mr__zone_offsets(f->zone, time->minutes - MR_1970_MINUTES, &earlier, &later)) return MR_TIME_SKIPPED;
+    time->repeats_after = f->repeated ? 0 : (uint16_t)(earlier - later);
+    return mr__time_shift(time, f->repeated == LATER ? -later : -earlier) ? MR_TIME_VALID : MR_TIME_UNKNOWN;
+}
+
+/* ---- advice ---- */
+
+/* Each _ stands for a space, so that a list has words. */
+static bool take_word(const char **list, struct buf *out)
+{
+    if (!**list) return false;
+    for (; **list && **list != ' '; ++*list) put_u8(out, **list == '_' ? ' ' : (uint8_t) * *list);
+    *list += **list != 0;
+    return true;
+}
+
+void mr__time_formats_of(struct slice first, struct slice second, struct buf *out)
+{
+    const char *days = "%d.%m.%Y %d.%m.%y %m/%d/%Y %d/%m/%Y %m/%d/%y %d/%m/%y %y/%m/%d %m-%d-%Y %d-%m-%Y %m-%d-%y "
+                       "%d-%m-%y %y-%m-%d %F %Y/%m/%d %Y.%m.%d %b_%d_%Y %b_%d,_%Y %d_%b_%Y %d-%b-%Y %d-%b-%y "
+                       "%a,_%d_%b_%Y %b_%Y %b-%Y %m/%Y %m.%Y %Y-%m %Y/%m";
+    SCOPED_BUF text = {0};
+    for (; take_word(&days, &text); buf_clear(&text)) {
+        const char *clocks = " _%R _%T.%f _%I:%M_%p _%r _%T_%z ,_%R ,_%T ,_%I:%M_%p ,_%r";
+        for (size_t length = text.n; take_word(&clocks, &text); text.n = length) {
+            struct mr_time_format *f;
+            struct mr_time time;
+            bool fits = !mr__time_format_new(buf_slice(&text), &f) &&
+                        !mr__time_format_read(f, first, (struct slice){0}, &time, NULL) &&
+                        !mr__time_format_read(f, second, (struct slice){0}, &time, NULL);
+            mr__time_format_free(f);
+            if (fits) buf_printf(out, "%.*s%c", (int)text.n, text.p, 0);
+        }
+    }
+}

@@ -1,0 +1,150 @@
+/* last_row.c - see last_row.h. */
+#include "mr/rows/last_row.h"
+
+#include <stdlib.h>
+#include <strings.h>
+
+#include "mr/cells/blanks.h"
+#include "mr/util.h"
+
+#define FOOTNOTES_MAX 20U
+#define EARLIER_ROWS  1000U
+
+struct label {
+    uint32_t column; /* 0: the row has none */
+    char *text;
+};
+
+static bool is_label(struct slice cell)
+{
+    static const char *const labels[] = {"total", "totals", "grand total", "sum", "summe", "gesamt"};
+    while (cell.n && (cell.p[cell.n - 1] == ':' || cell.p[cell.n - 1] == ' ')) cell.n--;
+    for (size_t i = 0; i < sizeof labels / sizeof *labels; i++)
+        if (cell.n == strlen(labels[i]) && strncasecmp((const char *)cell.p, labels[i], cell.n) == 0) return true;
+    return false;
+}
+
+static struct slice squeezed(const struct mr_rows *r, struct slice record, struct buf *space)
+{
+    if (!mr__divides_at_blanks(r->task->format)) return record;
+    buf_clear(space);
+    mr__blanks_squeeze(r->dialect, record, space);
+    return buf_slice(space);
+}
+
+/* Without quotes as a dialect, a cell may still have them. */
+static struct slice bare(struct slice cell)
+{
+    cell = text_trim(cell);
+    return cell.n > 1 && cell.p[0] == '"' && cell.p[cell.n - 1] == '"' ? slice_sub(cell, 1, cell.n - 2) : cell;
+}
+
+/* Finds the first label of a row that also has a number. The caller frees its text. */
+static struct label find_label(const struct mr_rows *r, struct slice record)
+{
+    SCOPED_BUF space = {0};
+    struct label label = {0};
+    bool more = true, has_number = false;
+    for (uint32_t column = 1; more; column++) {
+        struct slice cell = text_trim(mr__fields_take(r->dialect, &record, &more, &space));
+        if (!label.column && is_label(bare(cell))) label = (struct label){column, mr__str(cell)};
+        cell = bare(cell);
+        has_number |= mr__looks_like_amount(cell) || mr__is_number(cell);
+    }
+    if (!has_number) label.column = 0;
+    return label;
+}
+
+/* Returns the last line that has several cells. One with fewer, such as a note on the source, has no figure. */
+static struct slice last_row(const struct mr_rows *r, struct slice rows)
+{
+    uint8_t separator = r->dialect.separator;
+    SCOPED_BUF space = {0};
+    for (unsigned notes = 0; rows.n && notes <= FOOTNOTES_MAX; notes++) {
+        size_t end = rows.n;
+        while (end && (rows.p[end - 1] <= ' ' || rows.p[end - 1] == separator || rows.p[end - 1] == '"')) end--;
+        const uint8_t *lf = end ? memrchr(rows.p, '\n', end) : NULL;
+        struct slice line = slice_after(rows, lf ? (size_t)(lf - rows.p) + 1 : 0);
+        rows.n -= line.n;
+        line.n = mr__find(line, '\n');
+        line.n -= line.n && line.p[line.n - 1] == '\r';
+        size_t cells = 0;
+        struct slice rest = line;
+        for (bool more = true; more;) cells += text_trim(mr__fields_take(r->dialect, &rest, &more, &space)).n > 0;
+        if (cells > 1) return line;
+    }
+    return slice_of(rows.p, 0);
+}
+
+/* How far back the label has occurred. */
+struct search {
+    uint64_t rows, labelled; /* so far, and up to the last one with the label */
+};
+
+static void search_rows(const struct mr_rows *r, const struct label *label, struct slice rows, struct search *s)
+{
+    SCOPED_BUF space = {0}, line = {0};
+    for (struct format_record row; mr__format_record(mr__split_format(r->in), &rows, &row);) {
+        struct slice cell = mr__fields_at(r->dialect, squeezed(r, row.text, &line), label->column, &space);
+        s->rows++;
+        if (slice_eq(text_trim(cell), slice_str(label->text))) s->labelled = s->rows;
+    }
+}
+
+/* The answer must not depend on the splits, so a short last chunk needs the file from its start. */
+static bool occurs_before(struct mr_rows *r, const struct label *label, struct slice above, uint64_t offset)
+{
+    struct input_file file = mr__split_file(r->in);
+    struct mr_records whole = {.path = r->task->path, .types = r->types};
+    struct search s = {0};
+    search_rows(r, label, above, &s);
+    if (!s.labelled && s.rows < EARLIER_ROWS) {
+        struct slice chunk;
+        int rc = mr__split_open(&file, 0, file.size, mr__split_format(r->in), &whole.in, &whole.failure);
+        s.rows = 0;
+        for (uint64_t at; rc >= 0 && (rc = mr__records_next(&whole, &chunk, &at, &whole.failure)) > 0 && at < offset;) {
+            search_rows(r, label, slice_of(chunk.p, min_u64(chunk.n, offset - at)), &s);
+            r->task->touch(r->task->arg, 0);
+        }
+        mr__records_end_search(r->records, &whole, rc);
+    }
+    return s.labelled && s.rows - s.labelled < EARLIER_ROWS;
+}
+
+/* Without a header or quotes, lines such as word counts may end with the word "total". A built-in job of a chain has
+ * already applied the rule to the rows that it passes on. */
+void mr__rows_find_totals(struct mr_rows *r, struct slice chunk, uint64_t offset)
+{
+    const struct format *f = mr__split_format(r->in);
+    bool is_checked = (f->chain.exact_csv || f->chain.exact_lines) && !f->chain.may_have_totals;
+    if (is_checked || !(r->width || f->input == MR_IN_CSV)) return;
+    SCOPED_BUF space = {0};
+    struct slice row = last_row(r, chunk), above = slice_of(chunk.p, (size_t)(row.p - chunk.p));
+    struct label label = find_label(r, squeezed(r, row, &space));
+    const struct mr_type *type = label.column ? mr__type_of(r->types, label.column) : NULL;
+    if (label.column && !(type && type->kind == MR_KIND_TEXT) && !occurs_before(r, &label, above, offset + above.n))
+        r->records->totals = offset + above.n;
+    free(label.text);
+}
+
+bool mr__rows_holds_totals(struct mr_rows *r, struct slice record, bool may_filter)
+{
+    if (r->place.offset != r->records->totals) return false;
+    struct label label = find_label(r, record);
+    char *condition = str_printf("!=%s", label.text ? label.text : "");
+    buf_clear(&r->problem);
+    buf_printf(&r->problem, "the last row seems to hold totals: '%s'; leave it out with ", text_show(record).text);
+    if (may_filter && label.column) {
+        buf_printf(&r->problem, "--where ");
+        mr__put_column_word(r->dialect, mr__rows_names(r), label.column, condition, &r->problem);
+        buf_printf(&r->problem, " or ");
+    }
+    buf_printf(&r->problem, "--skip-bad 1");
+    if (label.column && (may_filter || r->width) && !mr__rules(r->task->format)->types_pairs) {
+        buf_printf(&r->problem, "; if it is data, give --type ");
+        mr__put_column_word(r->dialect, mr__rows_names(r), label.column, "=text", &r->problem);
+    }
+    free(condition);
+    free(label.text);
+    return true;
+}

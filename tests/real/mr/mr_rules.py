@@ -1,0 +1,216 @@
+"""The rules for totals, titles, formats of times and zones. Each refusal's first advice is followed on ten tables."""
+import datetime
+import random
+import re
+import shlex
+import unittest
+import zoneinfo
+from collections import Counter
+
+from mr_case import JobCase, write
+
+CSV = "--input-format csv --header "
+TOTALS = "shop,year,amount\nOslo,2024,5\nRome,2024,9\nTotal,2024,14\n"
+BERLIN = CSV + "--type 'ts=time:%d.%m.%Y %H:%M@Europe/Berlin' "
+AUTUMN = "ts,n\n27.10.2024 01:30,1\n27.10.2024 02:30,2\n27.10.2024 02:10,4\n27.10.2024 03:30,8\n"
+# The options, the separator and the line end of ten ways to save a table.
+DIALECTS = [(CSV, ",", "\n"), (CSV, ",", "\r\n"), (CSV + "--field-separator ';'", ";", "\n"), ("--header", "\t", "\n"),
+            ("--header --field-separator '|'", "|", "\n")] * 2
+NAMES = "v", "net amount", "a=b", "2024", "größe", "it's", "x<y", "V", "n.o", "v_2"
+
+
+class Case(JobCase):
+    def lines(self, options, **how):
+        return self.job(*shlex.split(options), **how).decode().replace("\t", " ").splitlines()
+
+    def gives(self, data, options, expected, **how):
+        write("in", data)
+        self.assertEqual(self.lines(options, **how), expected.split("|"), options)
+
+    def fails(self, data, options, message):
+        write("in", data)
+        self.refused(message, *shlex.split(options))
+
+
+class FirstAdvice(Case):
+    def follow(self, number, rows, options, message):
+        """Saves rows of an id and a cell, and returns the ids in the result after the refusal's first option."""
+        dialect, separator, end = DIALECTS[number]
+        quote = '"{}"'.format if "csv" in dialect else str
+        write("in", "".join(separator.join(map(quote, row)) + end for row in [("id", NAMES[number]), *rows]))
+        job = [*shlex.split(dialect), *(option.replace("COLUMN", NAMES[number]) for option in options)]
+        self.refused(message, *job)
+        option, word = re.search(r"(--(?:missing|type|where|skip-bad)) ((?:'[^']*'|\\'|[^\s';])+)", self.said).groups()
+        got = self.job(*job, option, *shlex.split(word)).decode()
+        return [re.split(r"[,;|\t]", line)[0].strip('"') for line in got.splitlines()]
+
+    def test_a_placeholder_among_numbers(self):
+        for number, placeholder in enumerate(("NA", "n/a", "-", "?", "NULL", "None", "NaN", "#N/A", "..", "withheld")):
+            rows = [("a", "9.25"), ("b", placeholder), ("c", "12000"), ("d", "100")]
+            rows = rows[number % 4:] + rows[:number % 4]
+            self.assertEqual(self.follow(number, rows, ["--sort-key=COLUMN:r"], "no common order"), list("cdab"))
+
+    def test_times_that_need_a_format(self):
+        times = {"a": (2023, 12, 31, 21, 50), "b": (2024, 1, 25, 9, 5), "c": (2024, 11, 13, 13, 0)}
+        for number, form in enumerate(("%d.%m.%Y", "%m/%d/%Y", "%d/%m/%Y", "%-m/%-d/%Y  %-I:%M:%S %p", "%d-%b-%Y",
+                                       "%b %-d %Y", "%d.%m.%Y %H:%M", "%d.%m.%y", "%B %Y", "%d %B %Y %T")):
+            rows = [(name, datetime.datetime(*times[name]).strftime(form)) for name in "cab"]
+            self.assertEqual(self.follow(number, rows, ["--sort-key=COLUMN:r"], "no certain value"), list("cba"), form)
+
+    def test_codes(self):
+        for number, code in enumerate(("02134-1234", "A12", "12b4", "1.2.3", "K1A 0B1", "7-11", "x9", "0x1F", "1_0",
+                                       "B2")):
+            rows = [("a", code), ("b", "00501"), ("c", "99")]
+            self.assertEqual(self.follow(number, rows, ["--sort-key=COLUMN:r"], "no common order"),
+                             [name for name, _ in sorted(rows, key=lambda row: row[1], reverse=True)])
+
+    def test_a_row_of_totals(self):
+        labels = "Total", "TOTAL", "total:", "Totals", "Grand Total", "Sum", "SUM:", "Summe", "Gesamt", "total"
+        for number, label in enumerate(labels):
+            rows = [("5", "Oslo"), ("9", "Rome"), ("14", label)]
+            self.assertEqual(self.follow(number, rows, ["--sort-key=id:r", "--limit=1"], "hold totals"), ["9"])
+
+    def test_a_day_that_may_be_a_month_gets_no_format_to_copy(self):
+        self.fails("d\n01/02/2024\n02/01/2024\n", CSV + "--sort-key d",
+                   "time:FORMAT, where FORMAT is '%m/%d/%Y' or '%d/")
+        self.assertNotIn("=text", self.said)
+
+    def test_amounts_and_infinities_are_not_advised_as_text_first(self):
+        self.fails("v\n9 kg\n10 kg\n", CSV + "--sort-key v", "value; write all cells as plain numbers")
+        self.fails("v\ninf\n9\n10\n", CSV + "--sort-key v", "the option g")
+        self.gives("v\ninf\n9\n10\n", CSV + "--sort-key v:g", "9|10|inf")
+        self.fails("v\nZoom\n1984\n", CSV + "--sort-key v", "if the column has names, give --type v=text")
+
+
+class Totals(Case):
+    def test_the_row_is_bad_in_every_job(self):
+        write("other", "shop,land\nOslo,NO\n")
+        for job in ("--by shop", "--sort-key shop", "--where year=2024", "--columns amount", "--app sort",
+                    "--map identity --reducers 0", "--where shop=Total", "--app join --with other --on shop",
+                    "--columns year,amount --reduce cat", "--where year=2024 --then --sort-key amount:r --limit 1",
+                    "--map cat --reducers 0 --output-header --then " + CSV + "--compute sum:amount"):
+            self.fails(TOTALS, CSV + job, "hold totals")
+        self.fails("year,shop,n\n2024,a,$1\n2024,Total,$1\n", CSV + "--by year", "--where 'shop!=Total'")
+
+    def test_the_other_table_of_a_join(self):
+        write("other", TOTALS)
+        job = CSV + "--app join --with other --on shop "
+        self.fails("shop\nOslo\n", job, "leave it out with --skip-bad 1")
+        self.gives("shop\nOslo\n", job + "--skip-bad 1", "Oslo 2024 5")
+
+    def test_the_row_may_be_data(self):
+        self.gives(TOTALS, CSV + "--by shop --type shop=text --then --compute sum:count", "3")
+        self.gives("word,kind\nadd,verb\nsum,noun\n", CSV + "--columns word", "add|sum")
+        self.gives("sum\t1\ntotal\t2\n", "--compute sum:2", "3")
+
+    def test_an_earlier_label_counts_for_1000_rows_whatever_the_splits(self):
+        for size in "1M", "700":
+            job = CSV + f"--compute count --split-size {size}"
+            self.gives("k,v\ntotal,1\n" + "a,1\n" * 999 + "total,1\n", job, "1001")
+            self.fails("k,v\ntotal,1\n" + "a,1\n" * 1000 + "total,1\n", job, "hold totals")
+
+
+class Titles(Case):
+    def test_a_count_takes_no_title_for_the_header(self):
+        for title in "Sales\nMay\n\n", "Sales,,\nMay,,\n", "Sales,May\n", "# by day, place, and sum\n":
+            table = title + "id,town,amount\n1,Oslo,5\n2,Rome,6\n"
+            self.fails(table, CSV + "--compute count", "give the columns by their names")
+            self.gives(table, CSV + "--compute count:town", "2", warning="header on line")
+
+    def test_ordinary_tables_are_counted(self):
+        for table in "#id,n\n1,2\n3,4\n", "x,y\nNA,NA\n1,2\n", "a,b\nr1,1,2\nr2,3,4\n", "name\nAnn\nLee, Bo\n":
+            self.gives(table, CSV + "--compute count", "2")
+
+
+class Formats(Case):
+    def test_each_printed_time_is_read_back(self):
+        draw = random.Random(1)
+        times = [datetime.datetime(1969, 1, 1) + datetime.timedelta(seconds=draw.randrange(99 * 365 * 86400))
+                 for _ in range(300)]
+        for form in ("%y%m%d%H%M", "%a %b %e %T %Y", "%A %-d %B %Y %-l:%M %P", "%Y-%j %R", "%c", "%D %r",
+                     "%C%y/%m/%d %k.%M", "%u %F %H%%%M"):
+            write("in", "t\n" + "".join(f"{time:{form}}\n" for time in times))
+            job = f"--header --type 't=time:{form}' --by "
+            for key, printed in ("minute:t", "%FT%R"), ("t", form):
+                self.assertEqual(self.lines(job + key),
+                                 [f"{text} {n}" for text,
+                                  n in sorted(Counter(f"{t:{printed}}" for t in times).items())])
+
+    def test_a_cell_that_the_format_would_not_print(self):
+        for form, cell in (("%y%m%d", "50312"), ("%m%d%y", "11224"), ("%H%M%S", "13045"), ("%Y-%j", "2023-366"),
+                           ("%a %F", "Mon 2024-05-28"), ("%F %j", "2024-01-02 001"), ("%d %m %Y", "112 2024"),
+                           ("%F", "2023-02-29"), ("%F %R%z", "2024-01-01 10:00+2"), ("%b %Y", "Marc 2024")):
+            self.fails(f"t\n{cell}\n", f"--header --type 't=time:{form}' --by t", "does not fit")
+        self.fails("t\nMon 09:00\n", "--header --type 't=time:%a %R' --by t", "only beside a whole date")
+
+    def test_case_spaces_and_zeros_may_differ(self):
+        cells = "6/1/2021  9:50 pm", "06/01/2021 09:50 PM", "6/1/2021 9:50\u202fPM", "6/1/2021 9:50PM"
+        self.gives("t\n" + "\n".join(cells), "--header --type 't=time:%m/%d/%Y %I:%M %p' --by t",
+                   "06/01/2021 09:50 PM 4")
+
+    def test_a_day_and_a_time_in_two_columns(self):
+        table = "day,time,id\n01.01.2024,8:00,c\n31.12.2023,23:00,a\n01.01.2024,07:00,b\n"
+        for form in "%d.%m.%Y", "%d.%m.%Y %H:%M":
+            job = CSV + f"--type 'day=time:{form}' "
+            self.gives(table, job + "--sort-key day,time:t --then --columns 3", "a|b|c")
+            self.gives(table, job + "--by hour:day..time", "2023-12-31T23:00 1|2024-01-01T07:00 1|2024-01-01T08:00 1")
+            self.fails(table + "01.01.2024,soon,d\n", job + "--sort-key day,time:t", "does not fit")
+
+
+class Zones(Case):
+    def test_offsets_and_periods_agree_with_python(self):
+        draw, utc = random.Random(2), datetime.timezone.utc
+        times = [datetime.datetime.fromtimestamp(60 * draw.randrange(3_000_000, 40_000_000), utc) for _ in range(2000)]
+        times += [datetime.datetime(2024, month, day, tzinfo=utc) + datetime.timedelta(minutes=10 * n)
+                  for month, day in ((3, 30), (4, 6), (10, 5), (10, 26), (11, 3), (12, 28)) for n in range(300)]
+        for name in "Europe/Berlin", "America/St_Johns", "Australia/Lord_Howe", "Pacific/Apia":
+            local = [time.astimezone(zoneinfo.ZoneInfo(name)) for time in times]
+            write("in", "utc,local,fold\n" + "".join(f"{a:%FT%RZ},{b:%F %R},{b.fold}\n" for a, b in zip(times, local)))
+            self.assertEqual(
+                self.lines(CSV + f"--by minute:utc@{name},week:utc@{name},year:utc"),
+                [f"{key} {n}" for key,
+                 n in sorted(Counter(f"{b:%FT%R %G-W%V} {a:%Y}" for a, b in zip(times, local)).items())])
+            for fold, word in enumerate(("earlier", "later")):
+                rows = self.lines(CSV + f"--where fold={fold} --type 'local=time:%F %R@{name}@{word}' "
+                                  "--by minute:local,minute:utc")
+                self.assertTrue((rows or fold) and all(row.split()[0] == row.split()[1] for row in rows), name)
+
+    def test_a_period_in_a_zone(self):
+        self.gives('{"a":{"t":"2024-12-29T23:30Z"}}\n',
+                   "--input-format jsonl --by week:a.t@Europe/Paris --output-header",
+                   "week_a.t count|2025-W01 1")
+        self.gives('"a,b"\n2024-12-31T23:30Z\n', CSV + "--by 'year:\"a,b\"@Asia/Tokyo'", "2025 1")
+        self.gives("d\n2024-01-01\n", CSV + "--by day:d@America/Lima", "2024-01-01 1")
+        self.fails("d\n2024-01-01\n", CSV + "--by day:d@Europe/Gotham", "names 'd@Europe/Gotham'")
+
+    def test_a_bound_has_the_zone_of_its_column(self):
+        table = "ts,n\n31.05.2024 23:30,1\n01.06.2024 00:30,2\n01.06.2024 02:30,4\n"
+        for bound, total in (("01.06.2024 00:00", 6), ("2024-06-01", 6), ("2024-06-01 00:00", 6),
+                             ("2024-06-01T00:00Z", 4),
+                             ("2024-06-01 00:00 +02:00", 6), ("1717200000", 4)):
+            self.gives(table, BERLIN + f"--where 'ts>={bound}' --compute sum:n", str(total))
+
+    def test_a_repeated_hour_that_does_not_matter(self):
+        for job, expected in (("--by month:ts --compute sum:n", "2024-10 15"),
+                              ("--where ts>=2024-01-01 --compute count", "4"),
+                              ("--by hour:ts@Europe/Berlin --then --columns 2", "1|2|1"),
+                              ("--compute min:ts,max:ts", "27.10.2024 01:30 27.10.2024 03:30"),
+                              ("--where n<4 --compute max:ts", "27.10.2024 02:30"),
+                              ("--where n!=4 --sort-key ts:r --then --columns n", "8|2|1")):
+            for size in "1M", "20":
+                self.gives(AUTUMN, BERLIN + f"--split-size {size} {job}", expected)
+
+    def test_a_repeated_hour_that_matters(self):
+        for job, expected in (("--by hour:ts --then --columns 2", "1|2|1"),
+                              ("--sort-key ts --then --columns n", "1|4|2|8"),
+                              ("--where ts>2024-10-27T01:00Z --compute sum:n", "8"), ("--compute distinct:ts", "4"),
+                              ("--where n<8 --compute max:ts", "27.10.2024 02:30"),
+                              ("--where n<8 --columns 3,ts --reduce max", "x 27.10.2024 02:30")):
+            table = AUTUMN.replace("\n", ",x\n")
+            for size in "1M", "20":
+                self.fails(table, BERLIN + f"--skip-bad 9 --split-size {size} {job}", "add @earlier or @later")
+            self.gives(table, BERLIN.replace("Berlin", "Berlin@earlier") + job, expected)
+
+
+if __name__ == "__main__":
+    unittest.main()
