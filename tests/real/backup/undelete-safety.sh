@@ -4,6 +4,8 @@
 # undelete opens nothing that was closed, gives no service an empty volume, and leaves no draft unnoticed.
 # shellcheck source=tests/real/lib/cluster.sh
 . "$TOP/tests/real/lib/cluster.sh"
+# shellcheck source=tests/real/lib/remedy.sh
+. "$TOP/tests/real/lib/remedy.sh"
 make_cluster node
 install "$QFS" quorumfs
 chmod a+rx "$WORK" "$WORK/.."
@@ -107,18 +109,23 @@ install -d -m 700 -o 2002 "$T/c/his"
 q snapshot create -C "$C" mixed
 drafts() { compgen -G "$M/ann/.unfinished-undelete.*${1:-}"; }
 reports() { q status -C "$C" | grep "a stopped undelete has left 1 unfinished copy, such as /ann/.unfinished-undelete."; }
-# The command runs in short steps, so that it cannot finish between two looks.
+# interrupt SNAPSHOT [PATH] kills root's command once its draft has the path.
+# The command stops after each message, so that it cannot finish between two looks.
 interrupt() {
     rm -rf "$T"
-    "$QFS" undelete --from "$1" "$T" &
-    while kill -STOP $! && ! drafts /a/0; do kill -CONT $! && sleep 0.005; done
+    strace -D -o /dev/null -e inject=write,writev,sendto,sendmsg:signal=STOP "$QFS" undelete --from "$1" "$T" &
+    until drafts "${2:-/a}"; do
+        kill -CONT $!
+        sleep 0.05
+    done
+    expect 0 '^1700$' stat -c %a "$(drafts)"
     refute reports
     kill -KILL $!
     exits_with 137 $!
     refute test -e "$T"
     until_ok 30 reports
 }
-interrupt own
+interrupt own /a/0
 expect 1 "Permission denied" ann cat "$(drafts /a/0)"
 expect 2 "Permission denied" bob ls "$(drafts)"
 expect 1 "may not read" undelete ann --from own "$T"
@@ -139,9 +146,11 @@ refute reports
 say "a draft with another user's directory stays root's, and both remedies end the warning"
 interrupt mixed
 expect 2 "Permission denied" ann ls "$(drafts)"
+advises undelete-abandoned 'rm -r'
 rm -r "$(drafts)"
-refute reports
+resolved undelete-abandoned
 interrupt mixed
+advises undelete-abandoned 'Repeat the command'
 undelete env --from mixed "$T"
 refute drafts
 refute reports
