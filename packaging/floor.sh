@@ -82,6 +82,19 @@ breaks() {
     if uses 'quorumfs transfer .*--unp'; then
         item "The leadership no longer follows a busy machine. Remove \"quorumfs transfer --unpin\" from your scripts."
     fi
+    if uses 'quorumfs (volume (delete|rollback)|snapshot delete|restore .*--rep)'; then
+        item "A destructive command refuses a name that could mean two volumes. Give the whole path."
+    fi
+    if uses 'quorumfs volume delete .*(--rec|-r\b)'; then
+        item "\"volume delete --recursive --yes\" needs --no-undo if no snapshot of the cluster has the volume's files."
+    fi
+    if uses 'quorumfs restore .*--rep'; then
+        item "\"restore --replace\" refuses an archive that lacks files, and needs --force for an archive of another path."
+    fi
+    if uses 'quorumfs backup '; then item "A backup of an unfinished volume exits with 7."; fi
+    if uses 'quorumfs [^;|&]* (--(volume|path|to|from|snapshot|dir|output)|-C)[ =][^;|&]* \1[ =]'; then
+        item "An option that names a target is refused with two different values. Run two commands."
+    fi
 }
 
 name_breaks() {

@@ -233,7 +233,7 @@ static int call_and_record(struct sim_cluster *c, struct kv_client *client, stru
 static void test_a_client_refuses_new_operations_until_it_meets_the_upgrade(void **state)
 {
     const struct kv_op get = {.code = KV_GETATTR, .ino = FS_ROOT_INO};
-    const struct kv_op list = {.code = KV_SERVICE_LIST};
+    const struct kv_op list = {.code = KV_PROGRAM_LIST};
     struct sim_options options = scene_options(1, "late client");
     options.n = SERVERS;
     options.node.level = LEVEL_FLOOR;

@@ -47,7 +47,14 @@ while IFS='|' read -r file line pattern; do
 done <<'END'
 /etc/cron.d/leader|@reboot root quorumfs transfer --unpin|The leadership no longer
 /var/spool/cron/crontabs/ann|@daily quorumfs transfer -C /etc/quorumfs --unpin|The leadership no longer
+/usr/local/bin/prune|quorumfs snapshot delete --all --volume db|A destructive command
+/usr/local/bin/save|quorumfs backup --path /db db.tar|A backup of an unfinished
+/usr/local/bin/save|quorumfs snapshot create --volume /a --volume /b|An option that names a target
 END
-echo 'quorumfs transfer 2' >/usr/local/bin/lead
+echo 'quorumfs volume delete --recursive --yes /staging' >/usr/local/bin/job
+hears "A destructive command" '"volume delete --recursive'
+echo 'quorumfs restore --replace --to /db db.tar' >/usr/local/bin/job
+hears "A destructive command" '"restore --replace'
+echo 'quorumfs transfer 2; quorumfs snapshot create --volume /a; quorumfs snapshot create --volume /b' >/usr/local/bin/job
 hears
 QFS=/usr/bin/quorumfs down
