@@ -180,7 +180,7 @@ A bad row fails a job that uses columns, unless *--skip-bad* leaves it out.
 |  A separator after the last column
 :  It is ignored if every row has one.
 |  A last row with a number and a label such as Total, in CSV or below a header
-:  The row is bad. It is data if its column has the type text, or has that label in the 1,000 rows before it.
+:  The row is bad. It counts as data if one of the 1,000 rows before it has the same label, or if you give that column the type text.
 |  A NUL, or a used cell that is not UTF-8 or not the number or time that the job needs
 :  The row is bad.
 |  A blank line, or an empty row of a spreadsheet
@@ -200,12 +200,12 @@ A bad row fails a job that uses columns, unless *--skip-bad* leaves it out.
 *strptime*(3), except %Z, %n, %t and weeks, and %s must stand alone. After a point, comma or colon, %f reads a fraction of
 a second, which a cell may omit. If the format has a day or month but no year, the year follows it after an @.
 
-A cell must be what the format prints for its time. It may differ in letter case and spaces, and in a leading zero
-between separators.
+A cell must follow the format exactly, apart from letter case, spaces and leading zeros. For example, %d.%m.%Y accepts
+1.2.2024 but not 1.2.24. A zero may be missing only between separators.
 
 A _ZONE_ is a name from /usr/share/zoneinfo, which each host must have. It also applies to the value of a condition. A row
-is bad if the clocks skip its time. If they repeat it, the job fails where that may change the result. To choose one of the
-two times, add @earlier or @later after the zone.
+is bad if its time falls into the hour that is skipped in spring. A time in the repeated hour of autumn is ambiguous, and
+fails the job if that may change the result. To choose one of the two times, add @earlier or @later after the zone.
 
 A key is printed in one spelling. For example, 5.0 and 5e0 become 5, and the format %m/%d/%Y prints 1/2/2024 as
 01/02/2024. A time without a _FORMAT_ becomes 2024-05-31T06:15:00Z, or only its date at midnight.
@@ -245,8 +245,8 @@ was copied, or is a key, a minimum or a maximum, keeps its type. The job gets th
 With *--input-format jsonl*, each line is a JSON object, and a column is a path of member names such as request.uri. The path
 also matches a member whose own name has the dots. Names are case-sensitive, and a path cannot lead into an array.
 
-Strings are decoded, numbers keep their digits, and arrays and objects are their text. So are NaN and Infinity, which Python
-writes. Null and absent members are empty. A string such as "12.5" counts as a number, but the rules of *Numbers* do not apply.
+Strings are decoded, and numbers keep their digits. An array, an object, NaN and Infinity are read as text.
+Null and absent members are empty. A string such as "12.5" counts as a number, but the rules of *Numbers* do not apply.
 
 A line is bad if it is not one valid object, has one of the job's paths twice, or nests more than 256 levels.
 If no line has one of the job's paths, the job fails, because the path is probably mistyped. If the path may
@@ -273,9 +273,9 @@ applies to the input. Quote it for the shell, and put a name that contains an op
 |  n=5, without a *--type*
 :  A cell such as 5.0 fails the job. To compare numbers, add *--type n=number*.
 |  n<5, and likewise <=, > and >=
-:  It compares numbers or *Times*, or by the *--type*. An empty cell fails it.
-|  n<5 with other text
-:  The row is bad, unless it fails another condition.
+:  It compares numbers or *Times*, or by the *--type*. A row with an empty cell is left out.
+|  n<5, and a cell such as abc
+:  The row is bad, unless another condition leaves it out.
 |  ts<2024-06-01
 :  A date is midnight, so this includes all of May. If the column has only dates and no *--type*, the days are compared.
 |  uri~_REGEX_, uri!~_REGEX_
@@ -323,7 +323,7 @@ of a field of JSON Lines decide the order:
 :  They sort by value.
 |  Only text
 :  It sorts in byte order.
-|  Several of these kinds or currency signs, or two different cells such as 9 kg, (500) or 12/31/2023
+|  A mixture of these kinds or of currencies, or cells that only resemble values, such as 9 kg, (500) or 12/31/2023
 :  The job fails, and names the remedy, such as *--missing* or a *--type*.
 |  Empty cells
 :  They come last, also with r.
@@ -365,8 +365,8 @@ makes its row bad. Without it, an ambiguous number fails the job, even with *--s
 |  5% or $5
 :  It is 5. The job fails if the numbers that it uses from one column differ in such a sign.
 
-A job that copies a table with semicolons or decimal commas sets the counter table\_numbers\_in\_doubt. In its result,
-1.234 is always ambiguous.
+If a job copies a table with semicolons or decimal commas, 1.234 stays ambiguous for a later job that reads its result.
+The counter table\_numbers\_in\_doubt records that.
 
 # OUTPUT
 
