@@ -90,6 +90,7 @@ cli_sources = files(
   'volume/directory.c',
   'volume/plugin.c',
   'volume/pod.c',
+  'volume/protection.c',
   'volume/provisioner.c',
   'volume/quota.c',
   'volume/settings_export.c',

@@ -12,6 +12,7 @@
  * leaves its contents to a new file of that kind. A session that owes for very many files and ends keeps the rest
  * of its debts, without being registered: fs_sweep() answers for them, too. */
 #include "fs/data/data.h"
+#include "fs/data/parity_mark.h"
 #include "fs/snapshots/hidden.h"
 #include "fs/snapshots/history.h"
 #include "fs/snapshots/last_rights.h"
@@ -264,6 +265,7 @@ void fs_sweep(struct fs *fs)
     fs__history_sweep(fs, fs__last_rights_recall);
     fs__pinned_sweep(fs);
     fs__account_sweep(fs);
+    fs__marks_sweep(fs);
 }
 
 bool fs_sweeps_files(const struct fs *fs)
@@ -275,7 +277,7 @@ bool fs_sweeps_files(const struct fs *fs)
 bool fs_unswept(const struct fs *fs)
 {
     return fs_sweeps_files(fs) || ended_debtor(fs->map) || fs_snapshot_totals(fs).sweeping ||
-           fs__pinned_sweeping(fs->map) || fs__account_unswept(fs);
+           fs__pinned_sweeping(fs->map) || fs__account_unswept(fs) || fs_is_marking(fs);
 }
 
 void fs_session_add(struct fs *fs, uint64_t session)

@@ -111,7 +111,7 @@ enum { KV_VOLUME_HOLDERS = 8 };
  * level rises, when the directory becomes a volume, or when a command sets it. GETXATTR reports it for every exclusive
  * volume. */
 #define KV_EXCLUSIVE_XATTR FS_EXCLUSIVE_MARK
-/* A scan reports that attribute, and this one with the other FS_VOLUME_OPTIONS_0_13 in decimal, from the record. */
+/* A scan reports that attribute, and this one with the other FS_VOLUME_CARRIED in decimal, from the record. */
 #define KV_OPTIONS_XATTR "trusted.quorumfs.options"
 
 struct kv_volume_holder {

@@ -204,6 +204,7 @@ kv_sources = files(
   'store/space/copies.c',
   'store/space/payers.c',
   'store/space/trial.c',
+  'store/space/protection.c',
   'store/space/volumes.c',
   'store/standbys/site.c',
   'store/standbys/standby.c',

@@ -17,8 +17,8 @@ quorumfs-volume - manage volumes and quotas
 See VOLUMES.md. All subcommands but *list* and *export* need the role admin. *--absolute* is as for *du*.
 
 *volume create*|*set* _PATH_ [*--size* _SIZE_] [*--files* _N_] [*--retained* _SIZE_] [*--no-user-quotas*|*--user-quotas*]
-	Make a new or empty directory a volume, or change its limits. 0 means no limit. With *--no-snapshots*, *create*
-	keeps the contents out of snapshots. *--retained* limits the old data that snapshots keep of the volume, and *quota
+	Make a directory a volume, or change its limits. 0 means no limit. With *--no-snapshots*, *create* keeps the contents
+	of a new or empty one out of snapshots. *--retained* limits the old data that snapshots keep of the volume, and *quota
 	list* shows that amount. With *--no-user-quotas*, the volume's files are charged to no user or group.
 	*--no-scheduled-snapshots* keeps the contents out of the cluster's future scheduled snapshots only, and
 	*--scheduled-snapshots* ends that. Listing the volume in such a snapshot fails with ENODATA.
@@ -26,11 +26,12 @@ See VOLUMES.md. All subcommands but *list* and *export* need the role admin. *--
 *volume create*|*set* _PATH_ *--exclusive*, *volume set* _PATH_ *--shared*
 	Choose whether the containers of only one host can use the volume at a time. *set* fails while it has a live holder.
 
-*volume create* _PATH_ *--parity*
-	Keep the volume's old files with parity, unless *parity off* has been run; see COPIES.md. *set* cannot change this option.
+*volume create*|*set* _PATH_ [*--parity*] [*--no-standby*|*--standby*] [*--dry-run*]
+	Keep the volume's old files with parity, unless *parity off* has been run (see COPIES.md), or choose whether
+	standbys get them (see STANDBY.md). *--dry-run* only shows the effect on the space.
 
 *volume list* [_PATH_] [*--json*]
-	Show the use and the limits of the volumes at or below _PATH_, and who holds each. JSON has *parity*, *exclusive*,
+	Show the use and the limits of the volumes at or below _PATH_, and who holds each. JSON has *parity*, *standby*, *exclusive*,
 	*unfinished*, *holder* and *holder\_silent*.
 
 *volume release* _PATH_ [*--force*]

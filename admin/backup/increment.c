@@ -81,14 +81,19 @@ static uint64_t volume_at(const struct backup__member *dir)
     return backup__member_is_volume(dir) ? dir->attr.ino : 0;
 }
 
-/* Only an empty directory can become a volume or cease to be one, so such a change replaces all directories there. So
- * does another volume at the same path, whose settings may differ. */
+static bool is_replaced(const struct backup__increment *plan, struct slice path)
+{
+    return path.n && plan->replacing && kv_path_contains(buf_slice(&plan->replaced), path);
+}
+
+/* A restore makes only an empty directory a volume, or a volume a directory, so such a change replaces everything
+ * there. So does another volume at the same path, whose settings may differ. */
 static bool keeps_directory(struct backup__increment *plan, const struct backup__member *older,
                             const struct backup__member *newer)
 {
     if (!older || !newer || !S_ISDIR(older->attr.mode) || !S_ISDIR(newer->attr.mode)) return false;
     struct slice path = buf_slice(&newer->path);
-    if (path.n && plan->replacing && kv_path_contains(buf_slice(&plan->replaced), path)) return false;
+    if (is_replaced(plan, path)) return false;
     plan->replacing = volume_at(older) != volume_at(newer);
     buf_clear(&plan->replaced);
     if (plan->replacing) put_bytes(&plan->replaced, path);
@@ -104,7 +109,8 @@ static void compare(void *ctx, struct backup__pair *pair)
     pair->skips_older &= directories && !plan->replacing;
     /* A new limit does not change the volume's directory. */
     if (newer && backup__member_is_volume(newer)) add_with_parents(plan, buf_slice(&newer->path));
-    if (older && newer && backup__unchanged(&older->attr, &newer->attr) && !has_number(plan->linked, newer->attr.ino))
+    if (older && newer && backup__unchanged(&older->attr, &newer->attr) && !has_number(plan->linked, newer->attr.ino) &&
+        !is_replaced(plan, buf_slice(&newer->path)))
         return;
     if (older && !directories) add_removal(plan, older);
     if (!newer) return;
@@ -121,6 +127,7 @@ int backup__increment_plan(struct backup__increment *plan, struct backup_job *jo
     /* The first pass may have passed other names of a file before it found the new one. */
     if (backup__scan_both(job, trees, SPARES_OLDER, dir, compare, plan) == 0 && omap_count(plan->linked)) {
         plan->removed.n = plan->bytes = 0;
+        plan->replacing = false;
         backup__scan_both(job, trees, SPARES_OLDER, dir, compare, plan);
     }
     backup__list_reverse(&plan->removed);

@@ -40,7 +40,8 @@ void backup__warn(struct backup_job *job, const char *format, ...)
 void backup__warn_of_omitted(struct backup_job *job, struct buf *path)
 {
     job->omitted++;
-    backup__warn(job, "the volume " PATH_FORMAT " is empty in this backup, because scheduled snapshots leave it out",
+    backup__warn(job,
+                 "the volume " PATH_FORMAT " is empty in this backup, because scheduled snapshots or standbys omit it",
                  path->n ? backup__text(path) : ".");
 }
 

@@ -7,6 +7,7 @@
 #include <sys/xattr.h>
 
 #include "admin/backup/coding.h"
+#include "admin/backup/demand.h"
 #include "base/format.h"
 
 #define CHANGES_MAX      ((size_t)4 * KV_WINDOW)
@@ -19,6 +20,13 @@
 enum { TEMPORARY_BYTES = sizeof ".quorumfs-0123456789abcdef.partial" };
 
 enum kind { UNTRACKED, UNKNOWN_TYPE, DIRECTORY, NO_DIRECTORY, REMOVED };
+
+/* The rest of a COPY_RANGE whose data the file may not share. Files take turns, which bounds the memory. */
+struct byte_copy {
+    struct byte_copy *next;
+    struct backup__inode *file;
+    uint64_t source, off, data_end, end;
+};
 
 struct backup__inode {
     struct backup__pipeline *pipeline;
@@ -186,7 +194,7 @@ static void transmit(struct change *change, const struct kv_op *op)
         check(kv_op_decode(buf_slice(&change->encoded), own) == 0);
     if (own->code == KV_LINK || own->code == KV_COPY_RANGE)
         own->ino2 = inode->ino;
-    else
+    else if (own->code != KV_SEEK && own->code != KV_READ)
         own->ino = inode->ino;
     if (change->source) *(own->code == KV_LINK ? &own->ino : &own->ino2) = change->source->ino;
     list_remove(&change->link);
@@ -261,8 +269,8 @@ static void submit(struct change model, const struct kv_op *op)
     backup__inode_hold(inode);
     backup__inode_hold(change->entry);
     backup__inode_hold(change->source);
-    p->changes++;
-    p->bytes += change->bytes;
+    p->unanswered.files++;
+    p->unanswered.bytes += change->bytes;
     if (change->order == AT_ONCE || (list_empty(&inode->waiting) && may_send(inode, change->order))) {
         take_turn(change, op);
     } else {
@@ -276,8 +284,8 @@ static void free_change(struct change *change)
     struct backup__pipeline *p = change->inode->pipeline;
     list_remove(&change->link);
     list_remove(&change->waiting);
-    p->changes--;
-    p->bytes -= change->bytes;
+    p->unanswered.files--;
+    p->unanswered.bytes -= change->bytes;
     backup__inode_release(change->inode);
     backup__inode_release(change->entry);
     backup__inode_release(change->source);
@@ -382,6 +390,67 @@ static void on_copied(struct backup__inode *inode, struct kv_op rest, uint64_t c
     if (rest.len) submit((struct change){.inode = inode, .order = AT_ONCE}, &rest);
 }
 
+/* ---- data that has the parity mark, although its file was outside the parity volumes ---- */
+
+static void end_byte_copy(struct backup__pipeline *p)
+{
+    struct byte_copy *b = p->byte_copies;
+    p->byte_copies = b->next;
+    backup__inode_release(b->file);
+    free(b);
+}
+
+static void continue_byte_copy(struct backup__pipeline *p)
+{
+    for (struct byte_copy *b; (b = p->byte_copies); end_byte_copy(p)) {
+        const struct change model = {.inode = b->file, .order = AT_ONCE};
+        const struct kv_op next = {.code = b->off < b->data_end ? KV_READ : KV_SEEK,
+                                   .ino = b->source,
+                                   .off = b->off,
+                                   .len = min_u64(b->data_end - b->off, RESTORE_WRITE_BYTES)};
+        if (b->off < b->end) return submit(model, &next);
+        submit(model, &(struct kv_op){.code = KV_SETATTR, .flags = FS_SET_SIZE, .len = b->end});
+        b->file->busy = false;
+    }
+}
+
+static void begin_byte_copy(struct backup__inode *file, const struct kv_op *copy)
+{
+    struct backup__pipeline *p = file->pipeline;
+    struct byte_copy *b = xmalloc(sizeof *b), **place = p->byte_copies ? &p->byte_copies->next : &p->byte_copies;
+    *b = (struct byte_copy){
+        .file = backup__inode_hold(file), .source = copy->ino, .off = copy->off, .end = copy->off + copy->len};
+    b->next = *place;
+    *place = b;
+    if (b == p->byte_copies) continue_byte_copy(p);
+}
+
+/* Each range of data takes a search for its start, one for its end, and its reads. Holes stay holes. */
+static void on_bytes(const struct change *change, const struct kv_reply *reply)
+{
+    const struct kv_op *op = &change->call.op;
+    const struct change model = {.inode = change->inode, .order = AT_ONCE};
+    struct byte_copy *b = change->inode->pipeline->byte_copies;
+    if (!b || b->file != change->inode) return; /* It is an ordinary write. */
+    if (op->code == KV_READ) {
+        if (reply->data.n != op->len) return (void)backup__restore_failed(b->file->pipeline->job, -EIO, b->file->path);
+        return submit(model, &(struct kv_op){.code = KV_WRITE, .off = op->off, .data = reply->data});
+    }
+    if (op->code == KV_WRITE) {
+        b->off += change->bytes;
+    } else if (op->flags & FS_SEEK_HOLE) {
+        b->data_end = min_u64(reply->off, b->end);
+    } else if (reply->status == -ENXIO) {
+        b->off = b->end;
+    } else {
+        b->off = reply->off;
+        return submit(model, &(struct kv_op){.code = KV_SEEK, .ino = b->source, .off = b->off, .flags = FS_SEEK_HOLE});
+    }
+    continue_byte_copy(change->inode->pipeline);
+}
+
+/* ---- other replies ---- */
+
 static void forget_protection(struct backup__pipeline *p, uint64_t ino)
 {
     size_t kept = 0;
@@ -418,6 +487,10 @@ static bool is_harmless(const struct change *change, int status)
         return status == -ENOENT;
     case KV_SETXATTR: /* The volume keeps its label. */
         return status == -EEXIST;
+    case KV_COPY_RANGE:
+        return status == -EXDEV;
+    case KV_SEEK:
+        return status == -ENXIO && !(change->call.op.flags & FS_SEEK_HOLE);
     case KV_REMOVEXATTR:
         return status == -ENODATA;
     case KV_LOOKUP:
@@ -437,7 +510,9 @@ static void follow_up(const struct change *change, const struct kv_reply *reply)
     if (tells_number) check(change->entry);
     if (tells_number && reply->status >= 0) on_number(change, &reply->attr);
     if (code == KV_LOOKUP && reply->status < 0) make_implied(change->inode, change->entry);
-    if (code == KV_COPY_RANGE) on_copied(change->inode, change->call.op, reply->off);
+    if (code == KV_COPY_RANGE && reply->status >= 0) on_copied(change->inode, change->call.op, reply->off);
+    if (code == KV_COPY_RANGE && reply->status < 0) begin_byte_copy(change->inode, &change->call.op);
+    if (code == KV_SEEK || code == KV_READ || code == KV_WRITE) on_bytes(change, reply);
     if (code == KV_LISTXATTR) on_listed(change->inode, reply->data);
 }
 
@@ -466,7 +541,8 @@ static void wait_for(struct backup__pipeline *p, size_t changes)
     p->gathers = false;
     while (!list_empty(&p->gathered) && !p->job->err)
         transmit(container_of(p->gathered.next, struct change, link), NULL);
-    while ((p->changes > changes || p->bytes >= BYTES_MAX) && !p->job->err) io_loop_run(p->job->loop);
+    while ((p->unanswered.files > changes || p->unanswered.bytes >= BYTES_MAX) && !p->job->err)
+        io_loop_run(p->job->loop);
 }
 
 static void admit(struct change model, const struct kv_op *op)
@@ -475,7 +551,8 @@ static void admit(struct change model, const struct kv_op *op)
     if (op->data.n + op->name.n + op->name2.n > KV_DATA_MAX) backup__restore_failed(p->job, -E2BIG, model.inode->path);
     if (op->data.n > p->job->unpaced_bytes) p->job->unpaced_bytes = backup__await_coding(p->job);
     p->job->unpaced_bytes -= min_u64(p->job->unpaced_bytes, op->data.n);
-    if (p->changes >= CHANGES_MAX || p->bytes >= BYTES_MAX) wait_for(p, p->gathers ? CHANGES_MAX / 2 : CHANGES_MAX - 1);
+    if (p->unanswered.files >= CHANGES_MAX || p->unanswered.bytes >= BYTES_MAX)
+        wait_for(p, p->gathers ? CHANGES_MAX / 2 : CHANGES_MAX - 1);
     submit(model, op);
 }
 
@@ -659,6 +736,7 @@ int backup__pipeline_drain(struct backup__pipeline *p)
     for (struct list *link; (link = list_pop_front(&p->held));) free_change(container_of(link, struct change, link));
     for (struct list *link; (link = list_pop_front(&p->gathered));)
         free_change(container_of(link, struct change, link));
+    while (p->byte_copies) end_byte_copy(p);
     return p->job->err;
 }
 

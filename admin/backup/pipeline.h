@@ -16,10 +16,11 @@
 struct backup__pipeline {
     struct backup_job *job;
     struct list sent, held, gathered;
+    struct byte_copy *byte_copies; /* Only the first one runs. */
     bool gathers;
-    struct omap *paths;     /* from a struct backup__path_key to the latest inode there; NULL: it tracks none */
-    size_t changes, bytes;  /* submitted and not answered */
-    struct buf protections; /* u64 inode and u8 flags, to be set at the end */
+    struct omap *paths;          /* from a struct backup__path_key to the latest inode there; NULL: it tracks none */
+    struct fs_amount unanswered; /* the changes that have been submitted; each counts as a file */
+    struct buf protections;      /* u64 inode and u8 flags, to be set at the end */
 };
 struct backup__inode;
 

@@ -269,5 +269,6 @@ struct problems health_check_for(const struct cluster_facts *f, struct problem_r
     standby_problems(&list, f);
     warnings_find(&list, f);
     warnings_drop_cleared(&list, f);
+    space_advise_parity(&list, f);
     return list;
 }

@@ -226,6 +226,16 @@ void problems_refer(struct problems *list, size_t index, enum problem_code cause
     p->remedy_kind = REMEDY_SOLVE_CAUSE;
 }
 
+void problems_extend(struct problems *list, enum problem_code code, enum problem_remedy further)
+{
+    for (struct problem *p = list->v; p && p < list->v + list->n; p++) {
+        if (p->code != code || p->remedy_kind == REMEDY_SOLVE_CAUSE) continue;
+        char *both = str_printf("%s %s", p->remedy, remedies[further]);
+        free(p->remedy);
+        p->remedy = both;
+    }
+}
+
 void problems_remove(struct problems *list, size_t index)
 {
     check(index < list->n);

@@ -84,6 +84,8 @@ void problems_add(struct problems *list, enum problem_code code, const struct pr
 #define PROBLEM_ADD(list, name, ...) problems_add(list, PROBLEM_##name, &(struct problem_case){__VA_ARGS__})
 /* Replaces a problem's remedy by a reference to the problem that explains it. */
 void problems_refer(struct problems *list, size_t index, enum problem_code cause);
+/* Adds a further remedy, which has no placeholder, to the problems with this code. */
+void problems_extend(struct problems *list, enum problem_code code, enum problem_remedy further);
 void problems_remove(struct problems *list, size_t index);
 void problems_free(struct problems *list);
 

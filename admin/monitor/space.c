@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "admin/client/member_name.h"
 #include "admin/client/reports/catch_up.h"
 #include "admin/client/reports/copies.h"
 #include "admin/monitor/placement.h"
@@ -120,4 +121,17 @@ void space_cluster_problems(struct problems *list, const struct cluster_facts *f
     } else if ((lasts && remedy_for_full_voters(f).are_needed) || status_nonzero(leader->writes_refused_by_logs)) {
         PROBLEM_ADD(list, CLUSTER_FULL, .detail = detail, .remedy = REMEDY_FREE_VOTERS);
     }
+}
+
+void space_advise_parity(struct problems *list, const struct cluster_facts *f)
+{
+    struct kv_copies_status copies;
+    if (f->leader < 0 || facts_from_chart(f) || !copies_of_cluster(f, &copies)) return;
+    const struct kv_parity parity = copies.settings.parity;
+    const uint64_t live = status_or(f->nodes[f->leader].status.log_live_bytes, 0);
+    if (copies_storage_members(&copies) <= BAND_K_MIN || copies.effective < 2 || (parity.on && !parity.volume_parities))
+        return;
+    if (plan_minus(live, copies.parity.marked_bytes) < copies.size_bytes / 2) return;
+    problems_extend(list, PROBLEM_CLUSTER_FULL, REMEDY_TRY_PARITY);
+    problems_extend(list, PROBLEM_CLUSTER_FILLING, REMEDY_TRY_PARITY);
 }

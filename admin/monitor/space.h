@@ -9,6 +9,8 @@
 bool space_holds_back(const struct node_facts *n);
 void space_member_problems(struct problems *list, const struct cluster_facts *f, const struct node_facts *n);
 /* `copies` is NULL if the leader does not report them. */
+/* Adds parity to the remedies for a full cluster, if the members could code and most data is in copies. */
+void space_advise_parity(struct problems *list, const struct cluster_facts *f);
 void space_cluster_problems(struct problems *list, const struct cluster_facts *f,
                             const struct kv_copies_status *copies);
 

@@ -6,6 +6,7 @@
 #include "admin/client/member_name.h"
 #include "admin/client/words.h"
 #include "kv/proto/standby.h"
+#include "kv/proto/standby.h"
 #include "util/text.h"
 
 bool standby_is_site(const struct cluster_facts *f)
@@ -69,7 +70,10 @@ static void check_standby(struct problems *list, const struct cluster_facts *f, 
     if (!standby->error || list->n > before) return;
     PROBLEM_ADD(list, STANDBY_STOPPED, .kind = "standby", .name = standby->name,
                 .detail = text_show(text_trim(standby->cause)).text,
-                .remedy = standby->unreached ? REMEDY_REACH_CLUSTER : REMEDY_USUAL, .advice = dir_option);
+                .remedy = standby->unreached                            ? REMEDY_REACH_CLUSTER
+                          : strstr(standby->error, KV_STANDBY_FULL ";") ? REMEDY_RELIEVE_STANDBY
+                                                                        : REMEDY_USUAL,
+                .advice = dir_option);
 }
 
 void standby_problems(struct problems *list, const struct cluster_facts *f)
@@ -117,10 +121,12 @@ void standby_print(FILE *to, const struct status *leader)
     if (status_nonzero(leader->promotion_keeps))
         fprintf(to, "kept from before the promotion: %s; `quorumfs standby release` returns them to the schedule\n",
                 shown_count(leader->promotion_keeps, "snapshot", "snapshots").text);
-    for (size_t i = 0; i < leader->volumes.n; i++)
-        if (leader->volumes.v[i].volume.no_snapshots)
-            fprintf(to, "  the volume %s is not copied, because it has no snapshots\n",
-                    text_show(slice_str(leader->volumes.v[i].path)).text);
+    for (size_t i = 0; i < leader->volumes.n; i++) {
+        const struct status_volume *v = &leader->volumes.v[i];
+        if (v->volume.no_snapshots || v->volume.no_standby)
+            fprintf(to, "  the volume %s is not copied, because it has %s\n", text_show(slice_str(v->path)).text,
+                    v->volume.no_snapshots ? "no snapshots" : "--no-standby");
+    }
 }
 
 static json_t *standby_json(const struct status_standby *standby)

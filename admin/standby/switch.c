@@ -9,6 +9,7 @@
 #include "admin/client/words.h"
 #include "admin/standby/commands.h"
 #include "base/format.h"
+#include "base/scoped.h"
 #include "util/text.h"
 
 #define PUSH_TOKEN_MS ((uint64_t)24 * TOKEN_LIFE_MS) /* The last transfer may be slow. */
@@ -25,7 +26,11 @@ static int refuse_excluded_files(struct own_site *own)
     int code = site_failed(&own->site, volumes_fetch(&volumes, &entries), "list the volumes");
     cli_client_close(&volumes.client);
     for (struct reader in = reader_of(buf_slice(&entries)); kv_volume_next(&in, &entry);)
-        if (entry.volume.no_snapshots && entry.volume.used.files)
+        if (entry.volume.no_standby && entry.volume.used.files && !entry.volume.no_snapshots)
+            notice(
+                "note: the volume /%s has --no-standby, so its files stay here, and the other site does not have them",
+                text_show(entry.key).text);
+        else if (entry.volume.no_snapshots && entry.volume.used.files)
             code = fail(
                 EXIT_FAILED,
                 "no snapshot has the files of the volume /%s; copy them elsewhere if you need them, and add --force",
@@ -175,6 +180,22 @@ static bool ask_space(struct standby_site *site, struct kv_statfs *out)
     return known;
 }
 
+static uint64_t ask_omitted_bytes(struct standby_site *source)
+{
+    struct kv_op op = {.code = KV_VOLUME_LIST};
+    struct kv_volume entry;
+    uint64_t bytes = 0;
+    for (bool more = true; more;) {
+        SCOPED_BUF page = {0};
+        more = standby_ask(source, &op, NULL, &page) == 0 && page.n;
+        struct reader in = reader_of(buf_slice(&page));
+        for (; more && kv_volume_next(&in, &entry); op.ino = entry.volume.id)
+            bytes += entry.volume.no_standby || entry.volume.no_snapshots ? entry.volume.used.bytes : 0;
+        more &= !in.bad;
+    }
+    return bytes;
+}
+
 /* Only a warning, because files that share their data count several times. */
 static void warn_if_too_small(struct standby_link *link)
 {
@@ -183,11 +204,12 @@ static void warn_if_too_small(struct standby_link *link)
     const struct kv_op stored = {.code = KV_STORED_BYTES};
     if (standby_ask(link->standby, &stored, &standby.used.bytes, NULL) == 0)
         standby_ask(link->source, &stored, &source.used.bytes, NULL);
+    source.used.bytes -= min_u64(source.used.bytes, ask_omitted_bytes(link->source));
     uint64_t space = standby.avail + standby.used.bytes;
     if (space < source.used.bytes)
         notice(
             "warning: the standby is too small: it has space for %s, and the source has %s of files; add a disk to it "
-            "with `quorumfs disk add`",
+            "with `quorumfs disk add`, or run `quorumfs volume set PATH --no-standby` on the source",
             sized(space).text, sized(source.used.bytes).text);
 }
 

@@ -5,7 +5,9 @@
 #include "admin/client/reports/preview.h"
 #include "admin/monitor/placement.h"
 #include "base/format.h"
+#include "base/scoped.h"
 #include "cli/options.h"
+#include "kv/proto/protection.h"
 #include "util/text.h"
 
 #define DEFAULT_TIMEOUT_MS 30000
@@ -21,7 +23,7 @@ struct parity_args {
 #define FIELD(member) OPTION_FIELD(struct parity_args, member)
 
 static const struct option_row options[] = {
-    {"--volumes", OPTION_ON, FIELD(volumes), "code only the volumes that were created with --parity", .verbs = "on"},
+    {"--volumes", OPTION_ON, FIELD(volumes), "code only the volumes that have --parity", .verbs = "on"},
     {"--all", OPTION_ON, FIELD(all), "code all file data", .verbs = "on"},
     {"--after TIME", OPTION_TIME, FIELD(after_ms), "code the data that is at least this old (at first 7d)",
      .max = KV_PARITY_AFTER_MAX_S * UINT64_C(1000), .verbs = "on"},
@@ -176,27 +178,6 @@ static int check_fit(const struct cluster_facts *f, const struct forecast_change
 
 /* ---- the change ---- */
 
-static void warn_of_risks(const struct forecast *after)
-{
-    const unsigned minority = after->voters / 2;
-    struct buf survivors = {0};
-    if (minority < after->columns)
-        buf_printf(&survivors, ", at most %s left, and", counted(minority, "machine is", "machines are").text);
-    else
-        buf_printf(&survivors, " and fewer of its holders are left,");
-    notice(
-        "warning: coded data survives the loss of %s, and needs %u machines to be read. If the majority is lost%s no "
-        "old file%s can be recovered, apart from tiny ones. With copies, each survivor gives back all that it holds. "
-        "Keep a backup or a standby",
-        counted(after->parities, "member", "members").text, after->columns, (const char *)survivors.p,
-        after->codes_only_volumes ? " of a volume with --parity" : "");
-    buf_free(&survivors);
-    if (after->parities == 1)
-        notice("note: with one parity column, a bad sector during a repair loses data. Two are much safer; they need "
-               "3 copies and at least %s",
-               after->codes_only_volumes ? "5 voters" : "4 storage members");
-}
-
 static void note_alternatives(const struct cluster_facts *f, const struct budget *b, struct kv_copies settings,
                               const struct forecast *after)
 {
@@ -242,7 +223,7 @@ static int change(struct admin *j, const struct parity_args *a, struct kv_copies
     const struct forecast after = preview_forecast(&j->f, &proposal);
     if (a->dry_run || !a->json) preview_print(j, &proposal);
     code = check_fit(&j->f, &proposal);
-    if (!code && on) warn_of_risks(&after);
+    if (!code && on) preview_warn_of_parity(&after);
     if (!code && settings.parity.volume_parities) note_alternatives(&j->f, b, settings, &after);
     if (code || a->dry_run) return code;
     code = copies_change(j, (sets_scope ? kv_op_parity_scope : kv_op_parity_set)(settings.parity), "the parity",
@@ -257,13 +238,25 @@ static struct kv_copies_status status_of(const struct admin *j)
     return status;
 }
 
-static void show(const struct admin *j)
+static uint64_t unmarked_bytes(const struct cluster *cluster, uint64_t timeout_ms)
+{
+    struct cli_client client;
+    struct kv_protection_progress progress = {0};
+    SCOPED_BUF reply = {0};
+    cli_client_open(&client, cluster, "parity");
+    if (cli_call(&client, &(struct kv_op){.code = KV_VOLUME_SURVEY}, timeout_ms, NULL, &reply) == 0)
+        kv_protection_progress_decode(buf_slice(&reply), &progress);
+    cli_client_close(&client);
+    return progress.left_bytes;
+}
+
+static void show(const struct admin *j, const struct cluster *cluster, uint64_t timeout_ms)
 {
     const struct kv_copies_status status = status_of(j);
-    if (j->json)
-        put_json(placement_parity_json(&status), JSON_INDENT(2) | JSON_PRESERVE_ORDER);
-    else
-        placement_print_parity(stdout, &j->f, &status);
+    if (j->json) return put_json(placement_parity_json(&status), JSON_INDENT(2) | JSON_PRESERVE_ORDER);
+    placement_print_parity(stdout, &j->f, &status);
+    const uint64_t left = status.settings.parity.volume_parities ? unmarked_bytes(cluster, timeout_ms) : 0;
+    if (left) printf("  at the last `volume set --parity`: " PREVIEW_UNMARKED "\n", sized(left).text);
 }
 
 int cmd_parity(int argc, char **argv)
@@ -279,7 +272,7 @@ int cmd_parity(int argc, char **argv)
     j.json = a.json;
     code = admin_find_leader(&j);
     if (!code && a.changes) code = change(&j, &a, status_of(&j).settings);
-    if (!code && !a.dry_run) show(&j);
+    if (!code && !a.dry_run) show(&j, &cluster, a.timeout_ms);
     admin_close(&j);
     return code;
 }

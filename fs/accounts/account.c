@@ -3,6 +3,7 @@
  * The use of an account is always the sum over its stored and counted inodes, with the attribute rows, further
  * names and excess (fs/data/packing.h) that they have at that moment. An operation may therefore store those and the
  * inode in any order. */
+#include "fs/accounts/adoption.h"
 #include "fs/accounts/marks.h"
 #include "fs/accounts/quota.h"
 
@@ -192,6 +193,16 @@ void fs__account_removal(struct omap *map, uint64_t ino)
     apply_inode(map, &state, map, &stored, counted ? xattr_bytes(map, &stored) : 0, true);
 }
 
+void fs__account_join(struct omap *map, const struct inode *stored, uint64_t volume)
+{
+    struct inode joined = *stored;
+    struct fs_accounting state = fs__accounting_get(map);
+    const uint64_t xattrs = is_counted(&state, stored->a.ino) ? xattr_bytes(map, stored) : 0;
+    joined.volume = volume;
+    apply_inode(map, &state, map, stored, xattrs, true);
+    apply_inode(map, &state, map, &joined, xattrs, false);
+}
+
 void fs__account_xattr(struct omap *map, uint64_t ino, struct slice name, const struct slice *value)
 {
     struct key k;
@@ -245,8 +256,12 @@ static bool matches_directories(const struct fs *fs, const struct inode *n)
     struct omap_iter it;
     struct slice name;
     uint64_t dir, expected = fs__is_volume_root(n) ? 0 : n->volume;
-    for (bool ok = fs__seek_rows(&it, fs->map, ROW_NAME, n->a.ino); ok; ok = fs__next_row(&it, ROW_NAME, n->a.ino))
-        if (!fs__key_link_parts(omap_iter_key(&it), &dir, &name) || fs_volume_of(fs, dir) != expected) return false;
+    const uint64_t adopting = fs_adoption_root(fs); /* Its tree has inodes with the volume and inodes without one. */
+    for (bool ok = fs__seek_rows(&it, fs->map, ROW_NAME, n->a.ino); ok; ok = fs__next_row(&it, ROW_NAME, n->a.ino)) {
+        if (!fs__key_link_parts(omap_iter_key(&it), &dir, &name)) return false;
+        const uint64_t found = fs_volume_of(fs, dir);
+        if (found != expected && (min_u64(found, expected) || max_u64(found, expected) != adopting)) return false;
+    }
     return true;
 }
 

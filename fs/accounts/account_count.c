@@ -1,5 +1,7 @@
 /* account_count.c - changes the settings of accounts, and counts the existing inodes in steps. See account.h. */
+#include "fs/accounts/adoption.h"
 #include "fs/accounts/quota.h"
+#include "fs/snapshots/unsent.h"
 #include "fs/snapshots/omitted.h"
 #include "fs/accounts/volume_settings.h"
 
@@ -89,4 +91,6 @@ void fs__volume_remove(struct fs *fs, uint64_t id)
     fs__omitted_forget_volume(fs, id);
     fs_volume_advise(fs, id, (struct slice){0});
     omap_del(fs->map, fs__key_id(&k, ROW_VOLUME, id));
+    fs__adoption_forget_volume(fs, id);
+    fs__unsent_note(fs, id);
 }

@@ -19,6 +19,7 @@ struct fs_amount fs__amount_get(struct reader *in);
 uint8_t *fs__amount_put(uint8_t *p, struct fs_amount amount);
 bool fs__volume_get(const struct omap *map, uint64_t id, struct fs_volume *out);
 void fs__volume_put(struct omap *map, const struct fs_volume *volume);
+bool fs__has_too_many_volumes(const struct fs *fs);
 struct fs_accounting fs__accounting_get(const struct omap *map);
 void fs__accounting_put(struct omap *map, const struct fs_accounting *state);
 bool fs__account_get(const struct omap *map, const struct fs_accounting *state, uint64_t id, struct fs_account *out);
@@ -53,6 +54,7 @@ uint64_t fs__xattr_charge(struct slice name, struct slice value);
 /* Call these before the rows change. A removal includes the attributes. `value` is NULL if the attribute is removed. */
 void fs__account_inode(struct omap *map, const struct inode *next);
 void fs__account_removal(struct omap *map, uint64_t ino);
+void fs__account_join(struct omap *map, const struct inode *stored, uint64_t volume);
 void fs__account_xattr(struct omap *map, uint64_t ino, struct slice name, const struct slice *value);
 /* Records a change of the packed extents of a file, and charges for their excess. */
 void fs__account_packed(struct omap *map, uint64_t ino, struct fs_packed_sums change);

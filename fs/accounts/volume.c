@@ -8,6 +8,7 @@
 #include "fs/accounts/quota.h"
 #include "fs/ops/remove.h"
 #include "fs/keys/stamp.h"
+#include "fs/snapshots/unsent.h"
 
 #define ROOT_UMASK 022u
 
@@ -50,7 +51,7 @@ void fs_volume_label(const struct fs *fs, uint64_t id, struct buf *out)
 
 static bool is_valid(struct fs_amount limit) { return limit.bytes <= FS_SIZE_MAX && limit.files <= FS_SIZE_MAX; }
 
-static bool has_too_many(const struct fs *fs)
+bool fs__has_too_many_volumes(const struct fs *fs)
 {
     unsigned count = 0;
     if (omap_count_at_most(fs->map, ROW_VOLUME) < FS_VOLUMES_MAX) return false;
@@ -93,7 +94,7 @@ int fs_volume_create(struct fs *fs, const struct fs_ctx *ctx, uint64_t parent, s
     if (err) return err;
     err = fs__child_get(fs->map, parent, name, &root);
     if (!err) err = may_become_root(&root);
-    if ((!err || err == -ENOENT) && has_too_many(fs)) return -EMLINK;
+    if ((!err || err == -ENOENT) && fs__has_too_many_volumes(fs)) return -EMLINK;
     if (err == -ENOENT) err = make_root(fs, ctx, parent, name);
     if (err) return err;
     check(fs__child_get(fs->map, parent, name, &root) == 0);
@@ -105,6 +106,7 @@ int fs_volume_create(struct fs *fs, const struct fs_ctx *ctx, uint64_t parent, s
     struct fs_volume volume = {.id = root.volume, .limit = settings->limit, .predecessor = settings->predecessor};
     fs_volume_take_options(&volume, fs_volume_options(settings));
     fs__volume_put(fs->map, &volume);
+    fs__unsent_note(fs, volume.id);
     fs__attr_out(&root, out);
     return 0;
 }
@@ -122,10 +124,11 @@ int fs_volume_set(struct fs *fs, uint64_t id, struct fs_amount limit)
 void fs_volume_switch(struct fs *fs, uint64_t id, uint32_t option, bool on)
 {
     struct fs_volume volume;
-    check(option == FS_VOLUME_EXCLUSIVE || option == FS_VOLUME_UNFINISHED);
+    check(option == FS_VOLUME_EXCLUSIVE || option == FS_VOLUME_UNFINISHED || option == FS_VOLUME_NO_STANDBY);
     check(fs_volume_get(fs, id, &volume));
     fs_volume_take_options(&volume, (fs_volume_options(&volume) & ~option) | (on ? option : 0));
     fs__volume_put(fs->map, &volume);
+    fs__unsent_note(fs, id);
 }
 
 int fs_volume_delete(struct fs *fs, const struct fs_ctx *ctx, uint64_t parent, struct slice name)

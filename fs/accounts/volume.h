@@ -1,7 +1,8 @@
 /* volume.h - directories with their own accounting and limits. Included by fs.h.
  *
  * A volume is named by the inode number of its root directory. Every inode inherits that number and keeps it, because
- * renames and links between volumes fail with EXDEV. Volumes do not nest, and all other inodes have the number 0. */
+ * renames and links between volumes fail with EXDEV. Volumes do not nest, and all other inodes have the number 0. Only
+ * an adoption (adoption.h) moves existing inodes into a volume. */
 #ifndef QFS_FS_VOLUME_H
 #define QFS_FS_VOLUME_H
 
@@ -29,7 +30,8 @@ struct fs_volume {
     struct fs_amount unlinked; /* by files that a mount may still have open */
     bool no_snapshots;         /* Snapshots show it as an empty directory. */
     bool exclusive;            /* Containers only get mounts of it that hold it (kv/exclusive.h). */
-    bool parity;               /* Its data may be stored with parity. This never changes. */
+    bool parity;               /* Its data may be stored with parity. A volume never loses this. */
+    bool no_standby;           /* Standbys do not get its files (fs/snapshots/unsent.h). */
     bool unfinished;           /* A command has begun to replace its files, so no mount can hold it. */
     uint8_t write_mode;        /* of the mounts for containers: FS_VOLUME_WRITEBACK, FS_VOLUME_NO_WRITEBACK or 0 */
     uint64_t predecessor;      /* the deleted volume that it was restored from, or 0 */
@@ -43,10 +45,13 @@ enum {
     FS_VOLUME_UNFINISHED = 8,
     FS_VOLUME_WRITEBACK = 32, /* KV_UNSCHEDULED has taken 16. */
     FS_VOLUME_NO_WRITEBACK = 64,
+    FS_VOLUME_NO_STANDBY = 128, /* from LEVEL_0_15 */
     FS_VOLUME_WRITE_MODES = FS_VOLUME_WRITEBACK | FS_VOLUME_NO_WRITEBACK,
     /* These need that level. */
     FS_VOLUME_OPTIONS_0_13 = FS_VOLUME_EXCLUSIVE | FS_VOLUME_PARITY | FS_VOLUME_UNFINISHED | FS_VOLUME_WRITE_MODES,
-    FS_VOLUME_OPTIONS = FS_VOLUME_NO_SNAPSHOTS | FS_VOLUME_OPTIONS_0_13,
+    /* Archives and the records of standbys have these as one number. */
+    FS_VOLUME_CARRIED = FS_VOLUME_OPTIONS_0_13 | FS_VOLUME_NO_STANDBY,
+    FS_VOLUME_OPTIONS = FS_VOLUME_NO_SNAPSHOTS | FS_VOLUME_CARRIED,
 };
 uint32_t fs_volume_options(const struct fs_volume *volume);
 void fs_volume_take_options(struct fs_volume *volume, uint32_t options);
@@ -76,7 +81,7 @@ int fs_volume_create(struct fs *fs, const struct fs_ctx *ctx, uint64_t parent, s
 /* Both fail with ENODEV if the directory is not a volume. rmdir and rename refuse to remove one with EBUSY. */
 int fs_volume_set(struct fs *fs, uint64_t id, struct fs_amount limit);
 int fs_volume_delete(struct fs *fs, const struct fs_ctx *ctx, uint64_t parent, struct slice name);
-/* Turns FS_VOLUME_EXCLUSIVE or FS_VOLUME_UNFINISHED of an existing volume on or off. */
+/* Turns FS_VOLUME_EXCLUSIVE, FS_VOLUME_UNFINISHED or FS_VOLUME_NO_STANDBY of an existing volume on or off. */
 void fs_volume_switch(struct fs *fs, uint64_t id, uint32_t option, bool on);
 /* An unfinished volume can have a text that says how to finish it. An empty one removes it. */
 #define FS_VOLUME_ADVICE_MAX 1024u

@@ -10,7 +10,7 @@ uint32_t fs_volume_options(const struct fs_volume *volume)
 {
     return (volume->no_snapshots ? FS_VOLUME_NO_SNAPSHOTS : 0) | (volume->exclusive ? FS_VOLUME_EXCLUSIVE : 0) |
            (volume->parity ? FS_VOLUME_PARITY : 0) | (volume->unfinished ? FS_VOLUME_UNFINISHED : 0) |
-           volume->write_mode;
+           (volume->no_standby ? FS_VOLUME_NO_STANDBY : 0) | volume->write_mode;
 }
 
 void fs_volume_take_options(struct fs_volume *volume, uint32_t options)
@@ -19,6 +19,7 @@ void fs_volume_take_options(struct fs_volume *volume, uint32_t options)
     volume->exclusive = options & FS_VOLUME_EXCLUSIVE;
     volume->parity = options & FS_VOLUME_PARITY;
     volume->unfinished = options & FS_VOLUME_UNFINISHED;
+    volume->no_standby = options & FS_VOLUME_NO_STANDBY;
     volume->write_mode = options & FS_VOLUME_WRITE_MODES;
 }
 

@@ -206,7 +206,8 @@ static void store(struct omap *map, uint64_t index, const struct runs *was, cons
     for (i = 0; i < is->n; i++) {
         const struct run *x = &is->v[i];
         while (j < was->n && was->v[j].lo < x->lo) j++;
-        bool same = j < was->n && was->v[j].lo == x->lo && was->v[j].hi == x->hi && was->v[j].refs == x->refs;
+        bool same = j < was->n && was->v[j].lo == x->lo && was->v[j].hi == x->hi && was->v[j].refs == x->refs &&
+                    was->v[j].marked == x->marked;
         if (!same) run_put(map, index, x);
     }
 }
@@ -262,6 +263,41 @@ void fs__payload_add(struct fs *fs, struct fs_loc loc, uint32_t len, int64_t ste
 }
 
 void fs__payload_release(struct fs *fs, struct fs_loc loc, uint32_t len) { adjust(fs, loc, len, -1, false, false); }
+
+static bool may_mark(const struct fs *fs, const struct runs *rows, uint64_t lo, uint64_t hi)
+{
+    bool has_past = fs_pin_newest(fs) != 0, continues = false;
+    for (const struct run *x = rows->v; x < rows->v + rows->n; x++) {
+        const bool is_inside = x->lo < hi && x->hi > lo;
+        if (is_inside && (x->marked || x->refs % REFERENCE_SAVED != 1)) return false;
+        has_past |= is_inside && x->refs != 1;
+        continues |= !x->marked && (x->lo < lo || x->hi > hi);
+    }
+    return !has_past || !continues;
+}
+
+bool fs__payload_mark(struct fs *fs, struct fs_loc loc, uint32_t len)
+{
+    struct adjust a = {.fs = fs, .index = loc.index, .lo = loc.off, .hi = (uint64_t)loc.off + len};
+    struct runs rows;
+    if (fs->is_striped && fs->is_striped(fs->map, loc.index, true)) return false;
+    runs_init(&rows);
+    runs_init(&a.out);
+    const bool marks = runs_load(fs->map, loc.index, a.lo, a.hi, &rows) == 0 && may_mark(fs, &rows, a.lo, a.hi);
+    for (const struct run *x = rows.v; marks && x < rows.v + rows.n; x++) {
+        emit_run(&a, x->lo, min_u64(x->hi, a.lo), x->refs, x->marked);
+        emit_run(&a, max_u64(x->lo, a.lo), min_u64(x->hi, a.hi), x->refs, true);
+        emit_run(&a, max_u64(x->lo, a.hi), x->hi, x->refs, x->marked);
+    }
+    if (marks) store(fs->map, loc.index, &rows, &a.out);
+    if (marks && fs->on_live) {
+        fs->on_live(fs->on_live_arg, loc, len, 1, true);
+        fs->on_live(fs->on_live_arg, loc, len, -1, false);
+    }
+    runs_free(&a.out);
+    runs_free(&rows);
+    return marks;
+}
 
 /* Joins runs that differ only in their counts, for those who ask what is live. */
 struct joiner {

@@ -40,6 +40,9 @@ uint64_t fs__payload_references(const struct omap *map, struct fs_loc loc, uint3
 void fs__payload_adjust(struct fs *fs, struct fs_loc loc, uint32_t len, int64_t step);
 /* The same for a reference to bytes that may come to life, and then get this mark. */
 void fs__payload_add(struct fs *fs, struct fs_loc loc, uint32_t len, int64_t step, bool marked);
+/* Marks the bytes of a current extent. Returns false instead if their band has had a code, if another extent of a file
+ * refers to them, or if an extent of a snapshot or a backup might cross the new border. */
+bool fs__payload_mark(struct fs *fs, struct fs_loc loc, uint32_t len);
 /* Drops the reference of a pinned range, which no other pin takes over. */
 void fs__payload_release(struct fs *fs, struct fs_loc loc, uint32_t len);
 

@@ -4,7 +4,9 @@
 #include "fs/acl.h"
 #include "fs/ops/create.h"
 #include "fs/snapshots/hidden.h"
+#include "fs/snapshots/omitted.h"
 #include "fs/protect.h"
+#include "fs/accounts/adoption.h"
 #include "fs/accounts/quota.h"
 #include "fs/session.h"
 #include "fs/keys/stamp.h"
@@ -56,13 +58,21 @@ static int64_t mknod_mode(uint32_t mode, struct slice target)
 {
     if (mode & ~(uint32_t)(S_IFMT | 07777)) return -EINVAL;
     switch (mode & S_IFMT) {
-    case 0: return S_IFREG | mode;
-    case S_IFREG: case S_IFDIR: case S_IFIFO: case S_IFSOCK: case S_IFCHR: case S_IFBLK: return mode;
+    case 0:
+        return S_IFREG | mode;
+    case S_IFREG:
+    case S_IFDIR:
+    case S_IFIFO:
+    case S_IFSOCK:
+    case S_IFCHR:
+    case S_IFBLK:
+        return mode;
     case S_IFLNK: {
         int err = check_target(target);
         return err ? err : S_IFLNK | 0777;
     }
-    default: return -EINVAL;
+    default:
+        return -EINVAL;
     }
 }
 
@@ -152,6 +162,17 @@ int fs_tmpfile(struct fs *fs, const struct fs_ctx *ctx, uint64_t parent, uint32_
     return 0;
 }
 
+/* Extents that are not found by their file's number have a row with the volume. A volume's snapshots depend on it. */
+void fs__inode_join(struct fs *fs, struct inode *n, uint64_t volume)
+{
+    check(!n->volume);
+    fs__account_join(fs->map, n, volume);
+    n->volume = volume;
+    fs__inode_put(fs->map, n);
+    fs__omitted_forget_file(fs, n);
+    fs__omitted_note_file(fs, n);
+}
+
 int fs_link(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, uint64_t parent, struct slice name,
             struct fs_attr *out)
 {
@@ -163,7 +184,8 @@ int fs_link(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, uint64_t pare
     if (err) return err;
     err = fs__dirent_get(fs->map, parent, name, &e);
     if (err != -ENOENT) return err ? err : -EEXIST;
-    if (n.volume != dir.volume) return -EXDEV;
+    const bool joins = n.volume != dir.volume;
+    if (joins && !fs__adoption_has_missed(fs, &n, dir.volume)) return -EXDEV;
     if (fs__is_dir(&n) || fs__may_append(&dir) || fs__may_modify(&n)) return -EPERM;
     if (n.a.nlink == 0 && !n.linkable) return -ENOENT;
     if (n.a.nlink >= FS_LINK_MAX) return -EMLINK;
@@ -172,6 +194,7 @@ int fs_link(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, uint64_t pare
     if (err) return err;
     if (n.linkable && !fs__orphan_adopt(fs->map, ctx->session, ino)) return -ENOENT;
     if (n.linkable && !fs__volume_excluded(fs->map, n.volume)) fs__hidden_forget(fs, n.contents);
+    if (joins) fs__inode_join(fs, &n, dir.volume);
     n.linkable = false;
     fs__dirent_put(fs->map, parent, name, &n, fs__stamp_for(fs, &n));
     fs__dir_gain(&dir, &n);

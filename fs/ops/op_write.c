@@ -47,10 +47,13 @@ int fs_write_packed(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, uint6
     return write_range(fs, ctx, ino, off, append, slice_of(NULL, pack->plain), pack, loc, out, at);
 }
 
-/* Data that entered a parity volume without a mark would never be coded. */
+/* Data that entered a parity volume without a mark would not be coded. That is no loss if it comes from such a volume,
+ * or from the same file before its adoption. */
 static int check_entering(const struct fs *fs, const struct inode *source, const struct data *d)
 {
     if (source->volume == d->inode.volume || !fs_volume_has_parity(fs, d->inode.volume)) return 0;
+    const uint64_t origin = source->volume ? source->volume : fs_volume_of(fs, source->a.ino);
+    if (fs->level >= LEVEL_0_15 && fs_volume_has_parity(fs, origin)) return 0;
     for (size_t i = 0; i < d->plan.add.n; i++)
         if (fs__extent_in_log(&d->plan.add.v[i]) && !fs_is_marked(fs, d->plan.add.v[i].loc)) return -EXDEV;
     return 0;

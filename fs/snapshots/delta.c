@@ -10,6 +10,8 @@
 #include "fs/dirent.h"
 #include "fs/snapshots/history.h"
 #include "fs/snapshots/last_rights.h"
+#include "fs/snapshots/omitted.h"
+#include "fs/snapshots/unsent.h"
 
 enum {
     PAGE_BYTES = 128 * KIB,
@@ -20,7 +22,7 @@ enum {
 struct walk {
     const struct fs *fs;
     struct fs_delta *delta;
-    struct fs_view from, to;
+    struct fs_view *from, *to;
     struct donor_index *donors;
     struct buf records;
     uint64_t work;
@@ -32,7 +34,7 @@ struct walk {
 static bool must_stop(const struct walk *w)
 {
     const struct fs_delta *delta = w->delta;
-    if (w->err || w->from.exhausted || w->to.exhausted || w->work >= DELTA_PAGE_WORK) return true;
+    if (w->err || w->from->exhausted || w->to->exhausted || w->work >= DELTA_PAGE_WORK) return true;
     if (!fs_position_before(&delta->at, &delta->until)) return true;
     if (delta->style != FS_DELTA_LISTING) return w->records.n >= PAGE_BYTES;
     return w->records.n >= LISTING_BYTES || delta->data_bytes + FS_DELTA_DATA_MAX > FS_DELTA_LISTED_MAX;
@@ -58,13 +60,32 @@ static bool saved_between(const struct fs_view *a, const struct fs_view *b, uint
     return (id < a->id) != (id < b->id);
 }
 
+static bool omits_more(const struct fs_view *view, const struct fs_view *other)
+{
+    for (struct reader in = reader_of(view->unsent); reader_left(&in);)
+        if (!fs__view_omits(other, get_u64(&in))) return true;
+    if (!fs_snapshot_is_whole(view->rows, view->id)) return false; /* No standby copies such a snapshot. */
+    for (uint64_t id = 0; (id = fs_omitted_next(view->rows, view->id, id));)
+        if (!fs__view_omits(other, id)) return true;
+    return false;
+}
+
+void fs__delta_pair(struct fs_view *a, struct fs_view *b, bool rewinds)
+{
+    a->unsent = fs__unsent_list(a->rows, rewinds ? FS_DELTA_LIVE : a->id);
+    b->unsent = fs__unsent_list(b->rows, rewinds ? FS_DELTA_LIVE : b->id);
+    a->omits_otherwise = b->omits_otherwise = omits_more(a, b) || omits_more(b, a);
+}
+
+/* If only one tree omits a volume, no saved row names its files, so every inode is a candidate. */
 bool fs__delta_next_inode(const struct fs_view *a, const struct fs_view *b, uint64_t *ino, uint64_t *work)
 {
     struct key k;
     struct saved_key start;
     struct saved_row row;
     struct omap_iter it;
-    uint64_t first_new = min_u64(a->next_ino, b->next_ino), end = max_u64(a->next_ino, b->next_ino);
+    const uint64_t first_new = a->omits_otherwise ? 0 : min_u64(a->next_ino, b->next_ino);
+    const uint64_t end = max_u64(a->next_ino, b->next_ino);
     uint64_t found = fs_next_inode(&(struct fs){.map = (struct omap *)a->rows}, max_u64(*ino, first_new));
     if (!found || found > end) found = end;
     omap_seek(&it, a->rows, fs__saved_key(&start, fs__key_id(&k, ROW_INODE, *ino), 0));
@@ -96,11 +117,10 @@ static struct slice portable_value(struct slice key, struct slice value)
 }
 
 /* Like the other walk_*() functions, this returns false if the page has ended. */
-static bool walk_all_rows(struct walk *w, struct slice first)
+static bool walk_all_rows(struct walk *w, struct slice first, bool present)
 {
     struct omap_iter it;
-    bool present = w->after.a.mode;
-    omap_seek(&it, present ? w->to.map : w->from.map, first);
+    omap_seek(&it, present ? w->to->map : w->from->map, first);
     for (; it.valid; omap_next(&it)) {
         struct fs_record record = named_record(omap_iter_key(&it), present);
         record.value = portable_value(omap_iter_key(&it), omap_iter_value(&it));
@@ -114,7 +134,7 @@ static bool walk_all_rows(struct walk *w, struct slice first)
 static void compare_row(struct walk *w, struct slice key)
 {
     struct slice before, after;
-    bool had = omap_get(w->from.map, key, &before), has = omap_get(w->to.map, key, &after);
+    bool had = omap_get(w->from->map, key, &before), has = omap_get(w->to->map, key, &after);
     struct fs_record record = named_record(key, has);
     if (has) record.value = portable_value(key, after);
     if (had != has || (has && !slice_eq(portable_value(key, before), record.value))) emit(w, &record);
@@ -133,7 +153,7 @@ static bool walk_saved_rows(struct walk *w, struct slice first)
         if (slice_eq(row.key, compared)) continue;
         const struct fs_record record = named_record(row.key, true);
         if (!reach(w, &record)) return false;
-        if (!saved_between(&w->from, &w->to, row.id)) continue;
+        if (!saved_between(w->from, w->to, row.id)) continue;
         compare_row(w, row.key);
         compared = row.key;
     }
@@ -145,7 +165,11 @@ static bool walk_rows(struct walk *w, int kind)
     struct key k;
     const struct fs_position *at = &w->delta->at;
     struct slice first = fs__key_name(&k, kind, at->ino, slice_of(at->name, at->name_bytes));
-    return w->before.a.mode && w->after.a.mode ? walk_saved_rows(w, first) : walk_all_rows(w, first);
+    const bool may_omit = kind == ROW_ENTRY && w->to->omits_otherwise;
+    const bool had = w->before.a.mode && !(may_omit && fs__view_omits(w->from, at->ino));
+    const bool has = w->after.a.mode && !(may_omit && fs__view_omits(w->to, at->ino));
+    if (kind == ROW_ENTRY && fs__view_omits(w->from, at->ino) && fs__view_omits(w->to, at->ino)) return true;
+    return had && has ? walk_saved_rows(w, first) : walk_all_rows(w, first, has);
 }
 
 /* ---- ranges ---- */
@@ -236,11 +260,11 @@ static bool walk_ranges(struct walk *w)
 {
     struct side before, after;
     struct fs_record range = {.off = w->delta->at.off};
-    side_open(w, &before, w->from.map, &w->before, range.off);
-    side_open(w, &after, w->to.map, &w->after, range.off);
+    side_open(w, &before, w->from->map, &w->before, range.off);
+    side_open(w, &after, w->to->map, &w->after, range.off);
     for (uint64_t off = range.off; off < FS_SIZE_MAX; off = range.off + range.len) {
-        side_advance(w, &before, w->from.map, &w->before, off);
-        side_advance(w, &after, w->to.map, &w->after, off);
+        side_advance(w, &before, w->from->map, &w->before, off);
+        side_advance(w, &after, w->to->map, &w->after, off);
         const struct fs_record next = next_range(w, &before.extent, &after.extent, off);
         w->work += DELTA_ROW_WORK;
         if (extends(w, &range, &next)) {
@@ -275,8 +299,8 @@ static bool has_parity(const struct walk *w)
 static void compare_attributes(struct walk *w)
 {
     struct buf before = {0}, after = {0};
-    if (w->before.a.mode) fs__delta_inode_encode(w->from.map, &w->before, &before);
-    fs__delta_inode_encode(w->to.map, &w->after, &after);
+    if (w->before.a.mode) fs__delta_inode_encode(w->from->map, &w->before, &before);
+    fs__delta_inode_encode(w->to->map, &w->after, &after);
     if (!slice_eq(buf_slice(&before), buf_slice(&after))) {
         if (has_parity(w)) fs__delta_options_encode(FS_VOLUME_PARITY, &after);
         emit(w, &(struct fs_record){.kind = FS_RECORD_INODE, .ino = w->after.a.ino, .value = buf_slice(&after)});
@@ -311,11 +335,11 @@ static void advance_inode(struct walk *w)
 {
     struct fs_position *at = &w->delta->at;
     uint64_t ino = at->ino;
-    bool found = fs__delta_next_inode(&w->from, &w->to, &ino, &w->work);
+    bool found = fs__delta_next_inode(w->from, w->to, &ino, &w->work);
     if (ino != at->ino) *at = (struct fs_position){.ino = ino};
     if (!found || ino == FS_INO_END) return;
-    load_inode(w, w->from.map, &w->before);
-    load_inode(w, w->to.map, &w->after);
+    load_inode(w, w->from->map, &w->before);
+    load_inode(w, w->to->map, &w->after);
     w->work += DELTA_ROW_WORK;
     while (at->ino == ino && !must_stop(w) && walk_part(w)) {
         if (at->part == FS_PART_REMOVAL)
@@ -325,7 +349,8 @@ static void advance_inode(struct walk *w)
     }
 }
 
-/* Snapshots do not keep the settings of volumes, so every delta has the current ones. */
+/* Snapshots do not keep the settings of volumes, so every delta has the current ones. Only the option that decides
+ * about the files is as the newer tree has it. */
 static void advance_volume(struct walk *w)
 {
     struct fs_position *at = &w->delta->at;
@@ -335,6 +360,8 @@ static void advance_volume(struct walk *w)
         *at = FS_POSITION_END;
         return;
     }
+    volume.no_standby =
+        fs__unsent_has(w->to->unsent, volume.id) || fs__unsent_has(fs__unsent_list(w->fs->map, w->to->id), volume.id);
     fs__delta_volume_encode(&volume, &settings);
     if (w->delta->with_options) fs__delta_options_encode(fs_volume_options(&volume), &settings);
     emit(w, &(struct fs_record){.kind = FS_RECORD_VOLUME, .ino = volume.id, .value = buf_slice(&settings)});
@@ -366,7 +393,7 @@ static int fill_page(struct walk *w)
     if (w->donors && !fs__donors_build(w->donors, w->fs)) return -EAGAIN;
     while (!must_stop(w) && delta->at.ino < FS_INO_END) advance_inode(w);
     while (!must_stop(w) && delta->at.ino == FS_INO_END) advance_volume(w);
-    if (w->from.exhausted || w->to.exhausted) return -EAGAIN;
+    if (w->from->exhausted || w->to->exhausted) return -EAGAIN;
     if (w->err || w->shared_bytes < SHARED_BYTES_MIN) return w->err;
     fs__donors_start(delta, w->fs);
     return -EAGAIN;
@@ -375,20 +402,22 @@ static int fill_page(struct walk *w)
 int fs_delta_page(const struct fs *fs, struct fs_delta *delta, struct buf *records)
 {
     struct fs_delta next = *delta;
-    struct walk w = {.fs = fs, .delta = &next};
+    struct fs_view from = {0}, to = {0};
+    struct walk w = {.fs = fs, .delta = &next, .from = &from, .to = &to};
     bool bounded = delta->style != FS_DELTA_REWIND;
     next.data_bytes = 0;
     if (delta->style != FS_DELTA_CHANGES || delta->from == FS_DELTA_LIVE || delta->to == FS_DELTA_LIVE)
         next.donors = NULL;
     bool exist =
-        fs_delta_view_open(&w.from, fs, delta->from, bounded) && fs_delta_view_open(&w.to, fs, delta->to, bounded);
-    int err = exist && !w.from.volume && !w.to.volume ? fill_page(&w) : -ESTALE;
+        fs_delta_view_open(w.from, fs, delta->from, bounded) && fs_delta_view_open(w.to, fs, delta->to, bounded);
+    if (exist) fs__delta_pair(w.from, w.to, delta->style == FS_DELTA_REWIND);
+    int err = exist && !w.from->volume && !w.to->volume ? fill_page(&w) : -ESTALE;
     if (!err) {
         *delta = next;
         put_bytes(records, buf_slice(&w.records));
     }
-    fs_view_close(&w.from);
-    fs_view_close(&w.to);
+    fs_view_close(w.from);
+    fs_view_close(w.to);
     buf_free(&w.records);
     return err;
 }

@@ -110,7 +110,7 @@ enum fs_delta_style {
 struct fs_delta {
     uint64_t from, to; /* Either may be the older one. */
     enum fs_delta_style style;
-    /* The receiver has LEVEL_0_13. The settings then have FS_VOLUME_OPTIONS_0_13. Parity must precede the data, which
+    /* The receiver has LEVEL_0_13. The settings then have FS_VOLUME_CARRIED. Parity must precede the data, which
      * can even precede the volume's root, so the record of each regular file has that option too. */
     bool with_options;
     struct fs_donors *donors; /* needed for FS_DELTA_CHANGES, unless shared data may be repeated */
@@ -169,11 +169,15 @@ struct fs_import {
 
 /* Returns false while unlinked files exist, whose numbers an import could need. */
 bool fs_import_ready(const struct fs *fs);
-/* The records need not be trusted: none can change a snapshot. After an error, the earlier ones stay applied. */
+/* The records need not be trusted: none can change a snapshot. After an error, the earlier ones stay applied.
+ * It fails with -ENOTEMPTY instead of changing files that only this site has (unsent.h). */
 int fs_import_page(struct fs *fs, const struct fs_import *page);
 /* Gives a file the contents that it has in the snapshot `base`, or else those of the file that it has replaced since.
  * A file that has no such version is removed. `index` is that of the log entry. */
 int fs_import_withhold(struct fs *fs, uint32_t base, uint64_t ino, uint64_t index);
+/* Returns whether the tree can be rewound to the snapshot. It must have the own volumes of unsent.h, and must not be
+ * older than the parity mark of any data. Otherwise only a comparison can change the tree. */
+bool fs_import_may_rewind(const struct fs *fs, uint32_t snapshot);
 /* Follows the last page. Inode numbers below `next_ino` will not be allocated. */
 void fs_import_finish(struct fs *fs, uint64_t next_ino);
 

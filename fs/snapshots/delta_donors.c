@@ -167,6 +167,7 @@ static int advance_pass(const struct fs *fs, const struct pass *pass)
     struct fs_view tree = {0}, other = {0};
     struct fs_extent_at *at = pass->at;
     bool exist = fs_delta_view_open(&tree, fs, pass->tree, true) && fs_delta_view_open(&other, fs, pass->other, true);
+    if (exist) fs__delta_pair(&tree, &other, false);
     for (uint64_t work = 0; exist && work < DELTA_PAGE_WORK; work += DELTA_ROW_WORK) {
         if (!fs__delta_next_inode(&tree, &other, &at->ino, &work) || at->ino == FS_INO_END) break;
         if (!visit_file(pass, &tree, &work)) break;

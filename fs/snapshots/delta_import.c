@@ -2,7 +2,9 @@
  *
  * A record has no side effects, and neither flags nor quotas refuse it. Snapshots stay as they are because every
  * changed row is saved as usual. The one exception would be a volume without snapshots, so nothing is put into a volume
- * while it is excluded, and none is excluded of which a snapshot shows entries. */
+ * while it is excluded, and none is excluded of which a snapshot shows entries.
+ *
+ * A record that would remove something from an own volume (unsent.h) is ignored, and any other is refused. */
 #include "fs/accounts/marks.h"
 #include "fs/data/data.h"
 #include "fs/data/parity_mark.h"
@@ -15,6 +17,7 @@
 #include "fs/session.h"
 #include "fs/keys/stamp.h"
 #include "fs/snapshots/omitted.h"
+#include "fs/snapshots/unsent.h"
 #include "fs/xattr.h"
 
 enum {
@@ -42,9 +45,7 @@ static bool is_hidden(const struct fs *fs, const struct inode *n)
 static void give_parity(struct fs *fs, uint64_t id)
 {
     struct fs_volume volume;
-    if (!fs_volume_get(fs, id, &volume) || volume.parity) return;
-    volume.parity = true;
-    fs__volume_put(fs->map, &volume);
+    if (fs_volume_get(fs, id, &volume) && !volume.parity) fs_volume_give_parity(fs, id);
 }
 
 /* ---- ranges ---- */
@@ -231,6 +232,7 @@ static int shed_marked_data(struct importer *im, struct inode *n)
 
 static int remove_inode(struct importer *im, struct inode *n)
 {
+    if (fs__unsent_is_own(im->fs, n->volume)) return -ENOTEMPTY;
     int err = n->a.ino == FS_ROOT_INO ? -EINVAL : remove_contents(im, n);
     return err ? err : free_inode(im->fs, n);
 }
@@ -291,7 +293,7 @@ static bool was_elsewhere(const struct fs *fs, const struct inode *n)
     return false;
 }
 
-/* Only a source that has reused an inode number, as it can after `recover`, moves one into a volume. */
+/* An inode moves into a volume by an adoption, or if the source has reused its number, as it can after `recover`. */
 static void note_volume(struct fs *fs, const struct inode *old, const struct inode *n)
 {
     if (fs->level < LEVEL_0_12 || (old->a.mode && old->volume == n->volume)) return;
@@ -299,6 +301,13 @@ static void note_volume(struct fs *fs, const struct inode *old, const struct ino
     if (n->volume && !fs__is_volume_root(n) && (old->a.mode || was_elsewhere(fs, n))) fs__omitted_mix(fs, n->volume);
     if (fs->volume_snapshots && (old->volume || was_elsewhere(fs, n)))
         fs__omitted_mix(fs, n->volume ? n->volume : IN_NO_VOLUME);
+}
+
+/* Only the attributes of its root are the source's. */
+static bool changes_own_volume(const struct fs *fs, const struct inode *old, const struct inode *n)
+{
+    if (fs__is_dir(n) && fs__is_volume_root(n) && old->volume == n->volume) return false;
+    return fs__unsent_is_own(fs, old->volume) || fs__unsent_is_own(fs, n->volume);
 }
 
 /* A number changes its type only if the source has reused it, as it can after `recover`. */
@@ -311,6 +320,7 @@ static int import_inode(struct importer *im, struct inode *old, const struct fs_
     int options;
     if (!fs__delta_inode_decode(record, &n, &target, &options) || is_hidden(fs, &n)) return -EINVAL;
     if (options >= 0 && fs->level < LEVEL_0_13) return -EINVAL;
+    if (changes_own_volume(fs, old, &n)) return -ENOTEMPTY;
     if (!old->a.mode && number_is_taken(fs, n.a.ino)) return -EEXIST;
     bool same_type = (old->a.mode & S_IFMT) == (n.a.mode & S_IFMT), moves = old->volume != n.volume;
     bool hides_entries = fs__volume_excluded(fs->map, old->volume) || fs__volume_excluded(fs->map, n.volume);
@@ -326,6 +336,7 @@ static int import_inode(struct importer *im, struct inode *old, const struct fs_
     fs__stamp(fs, &n);
     if (moves) change_volume(fs, &n);
     if (options >= 0 && options & FS_VOLUME_PARITY) give_parity(fs, n.volume);
+    if (moves && old->a.mode && fs_volume_has_parity(fs, n.volume)) fs__marks_begin(fs);
     fs__inode_put(fs->map, &n);
     if (fs__has_further_names(&n)) fs__names_imported(fs->map, n.a.ino);
     if (S_ISLNK(n.a.mode)) omap_put(fs->map, fs__key_id(&k, ROW_TARGET, n.a.ino), target);
@@ -394,7 +405,7 @@ static int announce_parity(struct fs *fs, uint64_t id)
     return 0;
 }
 
-/* The source also lists volumes that are newer than the snapshot. */
+/* The source also lists volumes that are newer than the snapshot. An own volume keeps its settings with its files. */
 static int import_volume(struct importer *im, const struct inode *root, struct slice settings)
 {
     struct fs *fs = im->fs;
@@ -404,6 +415,10 @@ static int import_volume(struct importer *im, const struct inode *root, struct s
     int options;
     if (!fs__delta_volume_decode(settings, &volume, &options) || (options >= 0 && fs->level < LEVEL_0_13))
         return -EINVAL;
+    const bool stays = options >= 0 && options & FS_VOLUME_NO_STANDBY, is_own = fs__unsent_is_own(fs, volume.id);
+    if (stays && fs->level < LEVEL_0_15) return -EINVAL;
+    if (is_own) return stays ? 0 : -ENOTEMPTY;
+    if (options >= 0 && options & FS_VOLUME_PARITY && !volume.parity) fs__marks_begin(fs);
     if (volume.parity && options >= 0 && !(options & FS_VOLUME_PARITY)) {
         const int err = shed_volume(im, volume.id);
         if (err) return err;
@@ -412,6 +427,8 @@ static int import_volume(struct importer *im, const struct inode *root, struct s
     if (fs->level >= LEVEL_0_13) take_options(fs, &volume, options);
     volume.no_snapshots = excluded || (volume.no_snapshots && !volume.used.files && was_always_empty(fs, root));
     fs__volume_put(fs->map, &volume);
+    fs__unsent_note(fs, volume.id);
+    if (stays && root->a.size) fs__unsent_add_own(fs, volume.id);
     return 0;
 }
 
@@ -430,6 +447,20 @@ static int include_volume(struct fs *fs, const struct inode *root)
 
 /* ---- pages ---- */
 
+static bool is_removal(const struct fs_record *record)
+{
+    return record->kind == FS_RECORD_NO_ENTRY || record->kind == FS_RECORD_NO_XATTR ||
+           record->kind == FS_RECORD_NO_INODE;
+}
+
+/* `n` is zeroed if the inode is missing. It may then have been deleted from an own volume. */
+static bool concerns_own_files(const struct fs *fs, const struct inode *n, const struct fs_record *record)
+{
+    if (!n->a.mode) return is_removal(record) && fs__unsent_list(fs->map, FS_DELTA_LIVE).n;
+    if (!fs__unsent_is_own(fs, n->volume) || record->kind == FS_RECORD_VOLUME) return false;
+    return !fs__is_volume_root(n) || record->kind == FS_RECORD_ENTRY || record->kind == FS_RECORD_NO_ENTRY;
+}
+
 static int import_record(struct importer *im, const struct fs_record *record)
 {
     struct fs *fs = im->fs;
@@ -442,6 +473,7 @@ static int import_record(struct importer *im, const struct fs_record *record)
     if (err && err != -ENOENT) return err;
     /* Any inode can name a hidden one as its volume, and a rewind then lists that volume. */
     if (!err && is_hidden(fs, &n)) return record->kind == FS_RECORD_VOLUME ? 0 : -EINVAL;
+    if (concerns_own_files(fs, &n, record)) return is_removal(record) ? 0 : -ENOTEMPTY;
     raise_version(im, &n);
     switch (record->kind) {
     case FS_RECORD_INODE:
@@ -485,6 +517,23 @@ int fs_import_page(struct fs *fs, const struct fs_import *page)
         if (err) return err;
     }
     return reader_done(&in) && reader_done(&im.data) ? 0 : -EINVAL;
+}
+
+bool fs_import_may_rewind(const struct fs *fs, uint32_t snapshot)
+{
+    struct fs_snapshot past = {0};
+    struct inode root;
+    fs_snapshot_get(fs, snapshot, &past);
+    for (struct reader in = reader_of(fs__unsent_list(fs->map, FS_DELTA_LIVE)); reader_left(&in);) {
+        const uint64_t id = get_u64(&in);
+        if (id >= past.next_ino || !fs__saved_inode(fs->map, id, snapshot, &root) || root.volume != id) return false;
+    }
+    /* Files that the owner has since given up would come back as own ones. */
+    for (struct reader in = reader_of(fs__unsent_list(fs->map, snapshot)); reader_left(&in);) {
+        const uint64_t id = get_u64(&in);
+        if (!fs__unsent_is_own(fs, id) && fs__saved_inode(fs->map, id, snapshot, &root) && root.a.size) return false;
+    }
+    return !fs_marks_postdate(fs, snapshot);
 }
 
 /* The rows of deleted volumes stay until now, so that a rewind finds their settings. */

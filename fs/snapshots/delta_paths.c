@@ -45,6 +45,13 @@ static bool seek_saved_entry(const struct search *s, struct omap_iter *it, uint6
     return fs__saved_row(it, row) && row->key.p[0] == ROW_ENTRY;
 }
 
+/* An increment has to replace all files of a directory that has become a volume, so that is reported as a whole. */
+static bool was_adopted(const struct search *s, uint64_t dir)
+{
+    return s->delta->all_volumes && fs_volume_of(&(struct fs){.map = s->to.map}, dir) == dir &&
+           fs_volume_of(&(struct fs){.map = s->from.map}, dir) != dir;
+}
+
 /* ---- paths ---- */
 
 static bool find_name(struct search *s, const struct inode *dir, struct slice *name)
@@ -70,7 +77,8 @@ static bool climb(struct search *s, uint64_t ino)
 {
     struct inode dir;
     struct slice name;
-    for (s->path_start = sizeof s->path; ino != s->delta->start; ino = dir.parent) {
+    for (s->path_start = sizeof s->path; !was_adopted(s, ino); ino = dir.parent) {
+        if (ino == s->delta->start) return true;
         s->work += DELTA_ROW_WORK;
         if (ino == FS_ROOT_INO || fs__dir_get(s->to.map, ino, &dir) || !find_name(s, &dir, &name)) return false;
         if (name.n >= s->path_start) {
@@ -81,7 +89,7 @@ static bool climb(struct search *s, uint64_t ino)
         s->path_start -= name.n;
         memcpy(s->path + s->path_start, name.p, name.n);
     }
-    return true;
+    return false;
 }
 
 static bool locate(struct search *s, uint64_t dir)
@@ -135,7 +143,7 @@ static bool compare(struct search *s, uint64_t before, uint64_t after, struct fs
     *out = (struct fs_path_change){.before = attr_in(&s->from, before), .after = attr_in(&s->to, after)};
     const struct fs_attr *a = &out->before, *b = &out->after;
     bool replaced = a->ino != b->ino || (a->mode & S_IFMT) != (b->mode & S_IFMT);
-    bool hides = hides_entries(s, after);
+    bool hides = hides_entries(s, after) || (S_ISDIR(b->mode) && was_adopted(s, after));
     s->work += DELTA_ROW_WORK;
     out->below = (replaced || hides) && (S_ISDIR(a->mode) || S_ISDIR(b->mode));
     if (replaced || hides) return true;
@@ -152,7 +160,10 @@ static void visit_inode(struct search *s, uint64_t ino)
     struct slice name;
     uint64_t dir;
     if (!compare(s, ino, ino, &change)) return;
-    if (ino == s->delta->start && locate(s, ino)) report(s, (struct slice){0}, change);
+    if (ino == s->delta->start) {
+        locate(s, ino);
+        report(s, (struct slice){0}, change);
+    }
     for (bool ok = fs__seek_rows(&it, s->fs->map, ROW_NAME, ino); ok; ok = fs__next_row(&it, ROW_NAME, ino))
         if (fs__key_link_parts(omap_iter_key(&it), &dir, &name) && both_name(s, dir, name, ino) && locate(s, dir))
             report(s, name, change);

@@ -172,11 +172,11 @@ static int64_t get_time(struct reader *in, int64_t base)
     return (int64_t)((uint64_t)base + (uint64_t)unzigzag(varint_get(in)));
 }
 
-void fs__delta_options_encode(uint32_t options, struct buf *out) { put_number(out, options & FS_VOLUME_OPTIONS_0_13); }
+void fs__delta_options_encode(uint32_t options, struct buf *out) { put_number(out, options & FS_VOLUME_CARRIED); }
 
 static bool decode_options(struct reader *in, int *options)
 {
-    *options = reader_left(in) ? (int)(get_number(in, FS_VOLUME_OPTIONS_0_13) & FS_VOLUME_OPTIONS_0_13) : -1;
+    *options = reader_left(in) ? (int)(get_number(in, FS_VOLUME_CARRIED) & FS_VOLUME_CARRIED) : -1;
     return reader_done(in);
 }
 

@@ -19,7 +19,7 @@ bool fs__delta_inode_decode(const struct fs_record *record, struct inode *out, s
 void fs__delta_volume_encode(const struct fs_volume *volume, struct buf *out);
 /* Changes only the settings in *volume. */
 bool fs__delta_volume_decode(struct slice value, struct fs_volume *volume, int *options);
-/* Either value may continue with FS_VOLUME_OPTIONS_0_13. Otherwise the decoders return -1 in *options. */
+/* Either value may continue with FS_VOLUME_CARRIED. Otherwise the decoders return -1 in *options. */
 void fs__delta_options_encode(uint32_t options, struct buf *out);
 
 /* ---- delta_donors.c ---- */
@@ -39,5 +39,10 @@ bool fs__donors_predate(const struct donor_index *index, const struct fs *fs, co
 bool fs__donors_build(struct donor_index *index, const struct fs *fs);
 /* Makes a FS_RECORD_DATA for the bytes of `e` refer to a donor, if there is one. That may shorten the record. */
 void fs__donors_apply(const struct donor_index *index, const struct extent *e, struct fs_record *record);
+
+/* Returns whether the view shows the volume as empty, although the tree may have had files there. */
+bool fs__view_omits(const struct fs_view *view, uint64_t volume);
+/* Lets two views hide the volumes that standbys do not get. Those of a rewind hide only the standby's own. */
+void fs__delta_pair(struct fs_view *a, struct fs_view *b, bool rewinds);
 
 #endif

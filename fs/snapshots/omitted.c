@@ -1,10 +1,12 @@
 /* omitted.c - see omitted.h. */
 #include "fs/snapshots/omitted.h"
 
+#include "base/scoped.h"
 #include "fs/inode.h"
 #include "fs/snapshots/history.h"
+#include "fs/snapshots/unsent.h"
 
-enum part { PART_OPTION = 1, PART_LIST, PART_CONTENTS, PART_MIXED };
+enum part { PART_OPTION = 1, PART_LIST, PART_CONTENTS, PART_MIXED, PART_WHOLE };
 enum { ITEM_BYTES = sizeof(uint64_t) + sizeof(uint32_t) };
 
 _Static_assert((uint64_t)FS_VOLUMES_MAX *ITEM_BYTES <= OMAP_VALUE_MAX, "a list must fit in one row");
@@ -115,17 +117,36 @@ bool fs__snapshot_showing(const struct fs *fs, uint32_t id, uint64_t volume, str
 }
 
 /* A standby can hold more volumes than the limit while it imports. The snapshot shows the further ones. */
-void fs_snapshot_omit_unscheduled(struct fs *fs)
+static bool omit(struct fs *fs, uint64_t (*next)(const struct fs *fs, uint64_t after))
 {
-    struct buf list = {0};
+    SCOPED_BUF list = {0};
     struct fs_snapshot earlier;
     check(fs->newest.id);
-    for (uint64_t volume = 0; list.n / ITEM_BYTES < FS_VOLUMES_MAX && (volume = fs_unscheduled_next(fs, volume));) {
+    for (uint64_t volume = 0; list.n / ITEM_BYTES < FS_VOLUMES_MAX && (volume = next(fs, volume));) {
         put_u64(&list, volume);
         put_u32(&list, of_cluster_showing(fs, fs->newest.id - 1, volume, &earlier) ? earlier.id : 0);
     }
     if (list.n) put_row(fs, PART_LIST, fs->newest.id, buf_slice(&list));
-    buf_free(&list);
+    return list.n;
+}
+
+void fs_snapshot_omit_unscheduled(struct fs *fs) { omit(fs, fs_unscheduled_next); }
+
+static uint64_t next_absent(const struct fs *fs, uint64_t after)
+{
+    for (struct fs_volume volume = {.id = after}; fs_volume_next(fs, volume.id, &volume);)
+        if (volume.no_snapshots || fs_unsent_is_absent(fs, &volume)) return volume.id;
+    return 0;
+}
+
+void fs_snapshot_omit_absent(struct fs *fs)
+{
+    if (fs->level >= LEVEL_0_15 && omit(fs, next_absent)) put_row(fs, PART_WHOLE, fs->newest.id, slice_str(""));
+}
+
+bool fs_snapshot_is_whole(const struct omap *map, uint32_t id)
+{
+    return !fs_omitted_next(map, id, 0) || get_row(map, PART_WHOLE, id, &(struct slice){0});
 }
 
 /* ---- the volume of a row ---- */
@@ -188,7 +209,12 @@ void fs__omitted_forget_volume(struct fs *fs, uint64_t volume)
     delete_row(fs, PART_MIXED, volume);
 }
 
-void fs__omitted_forget_snapshot(struct fs *fs, uint32_t id) { delete_row(fs, PART_LIST, id); }
+void fs__omitted_forget_snapshot(struct fs *fs, uint32_t id)
+{
+    delete_row(fs, PART_LIST, id);
+    delete_row(fs, PART_WHOLE, id);
+    fs__unsent_forget_snapshot(fs, id);
+}
 
 bool fs__omitted_is_list(struct slice key) { return fs__key_of(key, ROW_OMITTED, PART_LIST); }
 
@@ -207,7 +233,9 @@ bool fs__omitted_is_valid(const struct fs *fs, struct slice key, struct slice va
         return value.n == sizeof(uint64_t);
     case PART_MIXED:
         return value.n == sizeof(uint32_t);
+    case PART_WHOLE:
+        return value.n == 0 && fs_snapshot_get(fs, id, &snapshot);
     default:
-        return false;
+        return fs__unsent_is_valid(fs, fs__key_get_id(key), id, value);
     }
 }

@@ -14,7 +14,10 @@
  *   [ | 2 | snapshot   for each omitted volume in ascending order, its u64 id and the u32 id of the newest earlier
  *                      snapshot that showed it, or 0
  *   [ | 3 | contents   u64 volume of a file whose extents are not found by its own number
- *   [ | 4 | volume     u32 snapshot; until it and all earlier ones are deleted, the volume's rows count as shown */
+ *   [ | 4 | volume     u32 snapshot; until it and all earlier ones are deleted, the volume's rows count as shown
+ *   [ | 5 | snapshot   empty; it is a standby's, and omits only volumes whose files never arrive
+ *
+ * unsent.h has further parts. */
 #ifndef QFS_FS_OMITTED_H
 #define QFS_FS_OMITTED_H
 
@@ -32,10 +35,13 @@ uint64_t fs_unscheduled_next(const struct fs *fs, uint64_t after);
 
 /* Makes the snapshot that has just been created omit those volumes. */
 void fs_snapshot_omit_unscheduled(struct fs *fs);
+/* The same on a standby, for the volumes whose files it does not get. From LEVEL_0_15. */
+void fs_snapshot_omit_absent(struct fs *fs);
 /* Returns the first volume above `after` that the snapshot omits, or 0. The volume may have been deleted since. */
 uint64_t fs_omitted_next(const struct omap *map, uint32_t snapshot, uint64_t after);
 bool fs_snapshot_omits(const struct omap *map, uint32_t snapshot, uint64_t volume);
-static inline bool fs_snapshot_is_whole(const struct omap *map, uint32_t id) { return !fs_omitted_next(map, id, 0); }
+/* Returns whether the snapshot has all that a standby gets. */
+bool fs_snapshot_is_whole(const struct omap *map, uint32_t id);
 
 /* ---- within fs/ ---- */
 

@@ -3,6 +3,8 @@
 #include "fs/snapshots/history.h"
 #include "fs/snapshots/of_volume.h"
 #include "fs/snapshots/omitted.h"
+#include "fs/snapshots/unsent.h"
+#include "fs/accounts/adoption.h"
 #include "fs/varint.h"
 
 #define TAGS 0xfffeu /* 0 means the current tree, and the highest tag is FS_TAG_LIST */
@@ -153,6 +155,8 @@ int fs_snapshot_create(struct fs *fs, struct fs_snapshot *snapshot)
     if (err) return err;
     if (snapshot->volume && !fs_volume_get(fs, snapshot->volume, &volume)) return -ENODEV;
     if (volume.no_snapshots) return -EPERM;
+    const uint64_t adopting = fs_adoption_root(fs);
+    if (adopting && (!volume.id || volume.id == adopting)) return -EBUSY;
     if (fs_volume_snapshot_named(fs, snapshot->volume, snapshot->name, &other)) return -EEXIST;
     fs__snapshot_state_get(fs->map, &state);
     if (is_at_limit(&state.totals, snapshot->volume)) return -EMLINK;
@@ -163,6 +167,7 @@ int fs_snapshot_create(struct fs *fs, struct fs_snapshot *snapshot)
     snapshot->bytes = volume.id ? volume.used.bytes : counters.blocks * BLOCK_BYTES;
     if (fs->level >= LEVEL_0_11 && !volume.id) omit_nameless(fs, snapshot);
     fs__snapshot_put(fs->map, snapshot);
+    if (!volume.id) fs__unsent_record(fs, snapshot->id);
     state.totals.last_id = snapshot->id;
     state.totals.count++;
     state.totals.of_volumes += volume.id != 0;

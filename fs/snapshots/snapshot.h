@@ -89,6 +89,8 @@ struct fs_view {
     uint64_t budget, next_ino, volume;
     struct omap *moved_root; /* has the volume's root with its present parent; may be NULL */
     bool hides;              /* see fs/snapshots/hidden.h */
+    struct slice unsent;     /* the u64 ids of further volumes that it shows as empty (fs/snapshots/unsent.h) */
+    bool omits_otherwise;    /* than the view with which a delta compares it */
 };
 /* `gaps` is NULL, or a map that all views of `fs` share and that is not replicated. The view must keep its address, and
  * it is valid until the next change of `fs`. */

@@ -6,9 +6,11 @@
  * in steps and sends them through the log, so that no replica stalls. */
 #include "fs/data/extent.h"
 #include "fs/dirent.h"
+#include "fs/snapshots/delta_walk.h"
 #include "fs/snapshots/hidden.h"
 #include "fs/snapshots/history.h"
 #include "fs/snapshots/omitted.h"
+#include "fs/snapshots/unsent.h"
 
 enum {
     GAP_ROWS_MIN = 16,   /* A shorter run of invisible rows is neither remembered nor counted. */
@@ -16,11 +18,16 @@ enum {
     GAP_PREFIX_BYTES = 4 /* The key of a gap is the snapshot's id and the gap's first key. Its value is the last key. */
 };
 
+bool fs__view_omits(const struct fs_view *view, uint64_t volume)
+{
+    return fs_snapshot_omits(view->rows, view->id, volume) || fs__unsent_has(view->unsent, volume);
+}
+
 /* The saved entries of an omitted volume's root belong to other snapshots. */
 static bool is_visible(const struct fs_view *view, struct slice key)
 {
     if (!fs__history_covers(key) || fs__key_get_id(key) >= view->next_ino) return false;
-    return key.p[0] != ROW_ENTRY || !fs_snapshot_omits(view->rows, view->id, fs__key_get_id(key));
+    return key.p[0] != ROW_ENTRY || !fs__view_omits(view, fs__key_get_id(key));
 }
 
 /* The root of a volume without snapshots has saved entries only from the time before it became one. */
@@ -35,7 +42,7 @@ static bool is_hidden_inode(const struct fs_view *view, struct slice key, struct
     struct inode n;
     if (!view->hides || key.p[0] != ROW_INODE || fs__inode_decode(value, fs__key_get_id(key), &n)) return false;
     if (view->volume && n.volume != view->volume) return true;
-    if (n.volume != n.a.ino && fs_snapshot_omits(view->rows, view->id, n.volume)) return true;
+    if (n.volume != n.a.ino && fs__view_omits(view, n.volume)) return true;
     return n.a.nlink == 0 || (n.volume != n.a.ino && fs__volume_excluded(view->rows, n.volume));
 }
 

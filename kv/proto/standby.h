@@ -21,6 +21,7 @@
 #define KV_STANDBY_WITHHELD                                                                                            \
     "the files that the source cannot read; all others arrive, and `quorumfs standby verify` names these"
 #define KV_STANDBY_UNREACHED " cannot be reached"
+#define KV_STANDBY_FULL      " is full" /* Health chooses its remedy by this one. */
 
 /* ---- deltas ---- */
 
@@ -139,10 +140,11 @@ struct kv_standby {
     int64_t remembered; /* the time of the newest snapshot that it has copied from here */
     bool damaged;       /* It cannot read some of its data. */
     bool takes_blocks;  /* Packed data stays packed there. */
+    bool omits_volumes; /* It knows FS_VOLUME_NO_STANDBY. */
 };
 
 /* A u8 with these flags follows the progress in a report, and ends the row of a standby. */
-enum { KV_REPORT_DAMAGED = 1, KV_REPORT_TAKES_BLOCKS = 2, KV_REPORT_DAMAGE_UNKNOWN = 4 };
+enum { KV_REPORT_DAMAGED = 1, KV_REPORT_TAKES_BLOCKS = 2, KV_REPORT_DAMAGE_UNKNOWN = 4, KV_REPORT_OMITS = 8 };
 
 /* The reply to STANDBY_STATUS. With FLAGS 1, a struct kv_standby follows for each standby. */
 struct kv_site_status {

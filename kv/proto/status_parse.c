@@ -370,8 +370,11 @@ static void take_standby_former(struct parser *p, uint64_t id)
 
 static void take_standby_omits(struct parser *p, uint64_t id)
 {
-    for (size_t i = 0; i < p->out->volumes.n; i++)
-        if (p->out->volumes.v[i].volume.id == id) p->out->volumes.v[i].volume.no_snapshots = true;
+    const bool by_option = number(p) == FS_VOLUME_NO_STANDBY;
+    for (size_t i = 0; i < p->out->volumes.n; i++) {
+        struct fs_volume *volume = &p->out->volumes.v[i].volume;
+        if (volume->id == id) *(by_option ? &volume->no_standby : &volume->no_snapshots) = true;
+    }
 }
 
 static void take_loss(struct parser *p, uint64_t id)

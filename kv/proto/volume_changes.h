@@ -11,7 +11,14 @@
 struct kv_op kv_op_volume_settings(uint64_t ino);
 
 /* The parts of the settings, in the order in which they must be changed. */
-enum kv_volume_part { KV_PART_SHARING, KV_PART_ACCOUNT, KV_PART_LIMITS, KV_PART_SCHEDULE, KV_VOLUME_PARTS };
+enum kv_volume_part {
+    KV_PART_STANDBY,
+    KV_PART_SHARING,
+    KV_PART_ACCOUNT,
+    KV_PART_LIMITS,
+    KV_PART_SCHEDULE,
+    KV_VOLUME_PARTS
+};
 /* Returns false if the part needs no change. The operation borrows from `wants`. */
 bool kv_volume_change(const struct fs_volume_settings *has, const struct fs_volume_settings *wants,
                       enum kv_volume_part part, struct kv_op *out);

@@ -11,7 +11,7 @@
  * - the option's name in the plugin for containers;
  * - what a message calls it if a volume lacks it;
  * - the label in `volume list` of a volume that has it, or NULL;
- * - whether only a new volume can get it.
+ * - whether a restore or an import can give it only to a new volume.
  * A comparison names the first option that differs, so those whose absence does most harm come first. */
 /* clang-format off */
 #define KV_VOLUME_OPTION_TABLE(X) \
@@ -22,6 +22,7 @@
     X(RETAINED, account.retained, "retained", "--retained", NULL, false) \
     X(EXEMPT, account.given, "user-quotas", "--no-user-quotas", NULL, false) \
     X(WRITEBACK, volume.write_mode, "writeback", "its setting for writeback", NULL, true) \
+    X(NO_STANDBY, volume.no_standby, "standby", "--no-standby", "no standby", false) \
     X(PARITY, volume.parity, "parity", "--parity", "parity", true) \
     X(UNSCHEDULED, unscheduled, "scheduled-snapshots", "--no-scheduled-snapshots", "no scheduled snapshots", false) \
     X(NO_SNAPSHOTS, volume.no_snapshots, "snapshots", "--no-snapshots", "no snapshots", true)

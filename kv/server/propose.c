@@ -17,6 +17,9 @@
 #include "kv/server/locks/locks.h"
 #include "kv/server/cluster/upgrade.h"
 #include "kv/store/entries/entries.h"
+#include "fs/accounts/adoption.h"
+#include "fs/data/parity_mark.h"
+#include "kv/store/space/protection.h"
 #include "raft/log/stores/store_change.h"
 
 #include <stdlib.h>
@@ -42,7 +45,9 @@ static void propose_end(struct kv_server *s, uint64_t session)
 /* One entry frees no more than another one can make, so the next follows at once, behind the changes that wait. */
 static void propose_sweep(struct kv_server *s)
 {
-    if (s->leading && !s->batches->sweeping && (fs_unswept(&s->store->fs) || kv__upgrade_due(s))) propose_end(s, 0);
+    if (!s->leading || s->batches->sweeping) return;
+    const bool adopts = fs_adoption_root(&s->store->fs) && !kv__adoption_conflicts(s->store, NULL, NULL);
+    if (adopts || fs_unswept(&s->store->fs) || kv__upgrade_due(s)) propose_end(s, 0);
 }
 
 /* Signs of life may wait in a connection that is not read from, or behind a large frame that is still coming. A client
@@ -102,7 +107,7 @@ static void prompt_mounts(struct kv_server *s)
 
 static void release(struct kv_server *s, struct kv__waiter *w)
 {
-    if (w->code == KV_VOLUME_CREATE_WITH) kv__place_volume_added(s->place);
+    if (w->code == KV_VOLUME_CREATE_WITH || w->code == KV_VOLUME_PROTECT) kv__place_volume_added(s->place);
     if (w->cas) kv__query_drop(w->cas);
     else if (w->conn) kv__conn_end(w->conn, w->bytes);
     else if (w->code == KV_REPACK && w->id) kv__repack_finished(kv__query_repacks(s), w->id);
@@ -313,7 +318,7 @@ void kv__propose_apply(struct kv_server *s, uint64_t index, uint64_t term, struc
     s->batches->applying = NULL;
     if (p && list_empty(&s->batches->inflight)) answered(s, p);
     if (p) kv__pending_free(s, p);
-    if (sweeps) propose_sweep(s);
+    if (sweeps || fs_adoption_root(&s->store->fs) || fs_is_marking(&s->store->fs)) propose_sweep(s);
     if (err)
         s->config.fatal(s->config.fatal_arg, err,
                         "cannot decode a log entry; if a newer version wrote it, upgrade this node");

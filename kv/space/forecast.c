@@ -193,6 +193,7 @@ static void change_members(struct forecast_input *in, const struct forecast_chan
         b->members[m].usual_bytes = 0;
     }
     if (change->settings) b->settings = *change->settings;
+    b->marked_bytes += change->marked_bytes;
     budget_derive(b);
     b->settings.recorded = budget_auto_copies(b); /* as the leader is going to do */
 }
@@ -249,7 +250,7 @@ static struct load load_after(const struct census *before, plan_set sources, con
 {
     const bool mixed = budget_mixes(b);
     struct load load = {.columns = budget_columns(b)};
-    uint64_t marked = before->budget.marked_bytes;
+    uint64_t marked = b->marked_bytes;
     unsigned widest = 0;
     census_for_each(part, before)
     {

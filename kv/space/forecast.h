@@ -36,6 +36,7 @@ struct forecast_change {
         bool ends_fault;                     /* The member's only faulty disk is given up. */
     } disk;
     const struct kv_copies *settings;
+    uint64_t marked_bytes; /* of present data that joins the parity volumes */
     bool ages; /* All data becomes old enough for parity. Otherwise only the data that is coded now counts as old. */
 };
 

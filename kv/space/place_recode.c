@@ -83,7 +83,7 @@ bool recode_is_rescue(const struct recoding *r, const struct plan_band *b)
 unsigned recode_wanted(const struct recoding *r, const struct plan_band *b)
 {
     const struct plan *p = r->plan;
-    if (recode_is_rescue(r, b)) return 0;
+    if (recode_is_rescue(r, b) || (!b->k && b->mixed && p->in->is_marking)) return 0;
     if (has_other_scope(p, b) || (!b->k && !r->ignores_age && !recode_is_old(p, b))) return 0;
     const unsigned k = b->k > r->columns && may_stay_wider(p, b) ? b->k : r->columns;
     return b->mixed ? worthwhile(p, b, k) : k;

@@ -16,6 +16,7 @@
 #include "kv/store/standbys/standby.h"
 #include "kv/store/space/keepers.h"
 #include "kv/store/space/volumes.h"
+#include "kv/store/space/protection.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -250,6 +251,7 @@ void kv__query(const struct kv__store *st, const struct kv_op *op, const struct 
     case KV_STATFS:
     case KV_VOLUME_STATFS: err = statfs_numbers(st, op->ino, disk, res); break;
     case KV_VOLUME_LIST: err = kv__volumes_list(st, op, res); break;
+    case KV_VOLUME_SURVEY: err = kv__protection_query(st, op, res); break;
     case KV_VOLUME_USE: err = kv__exclusive_use(st, op, res); break;
     case KV_SERVICE_LIST: err = kv__services_list(st, op, res); break;
     case KV_OWED: err = owed(st, op, res); break;

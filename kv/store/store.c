@@ -30,6 +30,7 @@
 #include "kv/store/standbys/standby.h"
 #include "kv/store/identities/tokens.h"
 #include "kv/store/data/wrote.h"
+#include "kv/store/space/protection.h"
 #include "fs/data/remnant.h"
 
 #include <stdlib.h>
@@ -511,6 +512,7 @@ static int apply_record(struct kv__store *st, const struct kv__record *rec, uint
         answer(st, pos, op.code, &reply);
         return 0;
     case KV_SESSION_EXPIRE:
+        if (op.ino == 0) kv__adoption_step(st);
         if (op.ino == 0) fs_sweep(&st->fs);
         else if (select_session(st, op.ino) && kv__session_expired(&st->cur, st->cluster)) session_expires(st);
         no_answer(st, pos, KV__SILENT);

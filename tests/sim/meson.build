@@ -81,6 +81,8 @@ test('sim-volume-snapshots',
   executable('test_sim_volume_snapshots', 'test_sim_volume_snapshots.c', 'cache_rig.c',
     dependencies: [sim_cluster_dep, cmocka]),
   suite: 'unit', timeout: 600)
+test('sim-adoption', executable('test_sim_adoption', 'test_sim_adoption.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
+  suite: 'unit', timeout: 300)
 test('sim-volumes', executable('test_sim_volumes', 'test_sim_volumes.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
   suite: 'unit', timeout: 600)
 test('sim-entries', executable('test_sim_entries', 'test_sim_entries.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),

@@ -63,7 +63,7 @@ PUBLIC = ("admin/backup/undelete/choice.h admin/backup/undelete/mounted.h admin/
           "kv/proto/changes.h kv/proto/compression.h kv/proto/file_effect.h kv/proto/kept.h kv/proto/limits.h "
           "kv/proto/first_schedule.h kv/proto/last_day.h kv/proto/quota.h kv/proto/repack.h kv/proto/unscheduled.h "
           "kv/proto/volume_changes.h kv/proto/volume_snapshots.h base/omap_count.h fs/snapshots/of_volume.h "
-          "kv/proto/volume_options.h "
+          "kv/proto/volume_options.h kv/proto/protection.h fs/accounts/adoption.h fs/snapshots/unsent.h "
           "kv/proto/scan.h kv/proto/standby.h kv/proto/tight.h kv/proto/vouch.h kv/reader.h kv/space/removal.h "
           "kv/proto/programs.h kv/proto/zone.h kv/space/zone_risk.h "
           "kv/space/safety.h kv/space/shortage.h kv/status.h mount/activity.h mount/lock_lease.h "

@@ -238,7 +238,10 @@ static struct backup__inode *copy_file(struct backup__copier *c, const struct ba
     const struct kv_op copy = {
         .code = KV_COPY_RANGE, .ino = attr->ino | fs_snapshot_tag(c->job->snapshot->id), .len = attr->size};
     struct backup__inode *file = backup__file_begin(at.dir, attr, name_at(at), at.shown, replaces);
-    const bool crosses = at.sides.had_parity != at.sides.has_parity;
+    /* If this guess is wrong, the pipeline copies the bytes after all. In its own place, a file that was adopted since
+     * the snapshot can share them. */
+    const bool is_in_place = slice_eq(buf_slice(&c->from), buf_slice(&c->to));
+    const bool crosses = at.sides.had_parity != at.sides.has_parity && !(is_in_place && at.sides.has_parity);
     if (crosses) backup__copier_copy_bytes(c, member, file, at.shown);
     if (!crosses && attr->size) backup__inode_change(file, &copy);
     backup__inode_restore(file, member, crosses);

@@ -6,6 +6,7 @@
 
 #include "admin/client/reports/copies.h"
 #include "admin/client/reports/zones.h"
+#include "base/scoped.h"
 #include "util/json.h"
 
 struct forecast preview_forecast(const struct cluster_facts *f, const struct forecast_change *change)
@@ -117,6 +118,26 @@ void preview_print_for(const struct admin *j, const struct forecast_change *chan
         puts("These figures apply once all present data is old enough and has been coded.");
     if (warns_of_zones) zones_print_warnings(stdout, &j->f, change, newcomer);
     fflush(stdout);
+}
+
+void preview_warn_of_parity(const struct forecast *after)
+{
+    const unsigned minority = after->voters / 2;
+    SCOPED_BUF survivors = {0};
+    if (minority < after->columns)
+        buf_printf(&survivors, ", at most %s left, and", counted(minority, "machine is", "machines are").text);
+    else
+        buf_printf(&survivors, " and fewer of its holders are left,");
+    notice(
+        "warning: coded data survives the loss of %s, and needs %u machines to be read. If the majority is lost%s no "
+        "old file%s can be recovered, apart from tiny ones. With copies, each survivor gives back all that it holds. "
+        "Keep a backup or a standby",
+        counted(after->parities, "member", "members").text, after->columns, (const char *)survivors.p,
+        after->codes_only_volumes ? " of a volume with --parity" : "");
+    if (after->parities == 1)
+        notice("note: with one parity column, a bad sector during a repair loses data. Two are much safer; they need "
+               "3 copies and at least %s",
+               after->codes_only_volumes ? "5 voters" : "4 storage members");
 }
 
 /* ---- too little space ---- */

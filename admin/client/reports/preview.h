@@ -16,6 +16,12 @@ void preview_print(const struct admin *j, const struct forecast_change *change);
 /* The same for a change that may add a node. `newcomer` is its status, or NULL. */
 void preview_print_for(const struct admin *j, const struct forecast_change *change, const struct status *newcomer,
                        bool warns_of_zones);
+/* Prints what coded data no longer survives. */
+void preview_warn_of_parity(const struct forecast *after);
+/* The format of a sentence about fs_marks_left_bytes(). */
+#define PREVIEW_UNMARKED                                                                                               \
+    "%s of the volumes with --parity stays in copies, because other files share it, or it lies among data that was "   \
+    "coded earlier"
 /* See forecast_space_needed(). */
 uint64_t preview_space_needed(const struct cluster_facts *f, const struct forecast_change *change, uint64_t member);
 /* For a change with an excess, says how much space to add: to this member if that suffices, and otherwise to all. */

@@ -104,9 +104,13 @@ int standby__site_failed(struct standby_link *link, const struct standby_site *s
         return standby__fail(link, err, "%s" KV_STANDBY_UNREACHED " (%s)", site->title, why[0] ? why : "no reply");
     case -ENOSPC:
         return standby__fail(link, err,
-                             "%s is full; it lacks disk space or memory. Add a disk with `quorumfs disk add`, add "
-                             "memory, or delete some of its snapshots",
-                             site->title);
+                             "%s" KV_STANDBY_FULL
+                             "; it lacks disk space or memory. Add a disk with `quorumfs disk add`, add "
+                             "memory, or delete some of its snapshots%s",
+                             site->title,
+                             site == link->standby ? ". To keep a volume off it, run `quorumfs volume set PATH "
+                                                     "--no-standby` on the source"
+                                                   : "");
     default:
         return standby__fail(link, err, "a request to %s failed: %s", site->title, err_text(err));
     }
@@ -148,7 +152,8 @@ void standby__pace_refund(struct standby_link *link, uint64_t bytes)
 static void put_flags(const struct standby_link *link, struct buf *report)
 {
     const int damage = !link->knows_damage ? KV_REPORT_DAMAGE_UNKNOWN : link->damaged ? KV_REPORT_DAMAGED : 0;
-    put_u8(report, (uint8_t)(damage | KV_REPORT_TAKES_BLOCKS));
+    const int omits = kv_client_level(link->standby->client) >= LEVEL_0_15 ? KV_REPORT_OMITS : 0;
+    put_u8(report, (uint8_t)(damage | omits | KV_REPORT_TAKES_BLOCKS));
 }
 
 int standby__report(struct standby_link *link, uint64_t *has)

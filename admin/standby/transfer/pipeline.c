@@ -225,9 +225,10 @@ static int finish_import(struct standby_pipeline *p)
     int err = standby__finish(&batch->import);
     if (err == -ENOTEMPTY)
         return standby__fail(p->link, err,
-                             "the standby has files of its own in a volume that has snapshots only on the source; "
-                             "`quorumfs volume list` shows the settings. On the standby, run `quorumfs standby promote "
-                             "--force`, move the files out of that volume, and pair the clusters again");
+                             "the standby has files of its own in a volume that the source would replace; `quorumfs "
+                             "volume list` shows the settings. Give the volume --no-standby on the source too. Or, on "
+                             "the standby, run `quorumfs standby promote --force`, move the files out of that volume, "
+                             "and pair the clusters again");
     if (err) return standby__site_failed(p->link, p->link->standby, err);
     progress->left -= min_u64(progress->left, batch->data_bytes);
     progress->error[0] = '\0';

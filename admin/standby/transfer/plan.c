@@ -138,8 +138,12 @@ static int rebase_if_possible(struct standby_plan *plan, bool *rebased)
     const struct standby_match *match = plan->common.v;
     *rebased = !err && plan->common.n && (match->equals_base || !state->progress.origin.id);
     if (!*rebased) return err;
-    return run_step(plan->link, (struct step){.kind = KV_STEP_REBASE,
-                                              .refs = {match->equals_base ? state->base : match->own, match->theirs}});
+    err = run_step(plan->link, (struct step){.kind = KV_STEP_REBASE,
+                                             .refs = {match->equals_base ? state->base : match->own, match->theirs}});
+    if (err != -EXDEV) return err;
+    *rebased = false; /* The standby cannot go back there, and has asked for a comparison. */
+    plan->link->error[0] = '\0';
+    return standby__load_standby(plan->link);
 }
 
 int standby__plan_rejoin(struct standby_link *link)
@@ -250,13 +254,14 @@ bool standby__plan_switch(struct standby_plan *plan, int err)
     struct standby_link *link = plan->link;
     const struct kv_site_state *state = &link->of_standby.state;
     struct kv_snapshot_ref newest = link->of_source.newest;
-    if (err != -EIO && err != -ENOSPC && err != -ECANCELED) return false;
+    if (err != -EIO && err != -ENOSPC && err != -ECANCELED && err != -ENOTEMPTY) return false;
     if (standby__load_standby(link) || kv_same_snapshot(state->progress.target, newest)) return false;
     if (err == -EIO) {
         err = standby__read_range(link, newest.id, &link->unreadable, STANDBY_PLAIN, NULL);
         return (!err || err == -ENOENT || err == -EINVAL) && begin_transfer(plan) == 0;
     }
     if (err == -ENOSPC && !newest_may_fit(plan)) return false;
+    if (err == -ENOTEMPTY) return (state->phase == KV_STANDBY_COMPARING || !rewind_tree(link)) && !begin_transfer(plan);
     trace_info(link->trace, "standby: switching to a newer snapshot, which needs less data");
     return rewind_tree(link) == 0 && begin_transfer(plan) == 0;
 }

@@ -3,12 +3,14 @@
  * Nothing records what a call is waiting for. A review computes its conflicts again, because returning one lease can
  * change where a path leads. */
 #include "kv/proto/programs.h"
+#include "fs/accounts/adoption.h"
 #include "kv/server/cluster/clients.h"
 #include "kv/server/space/memory.h"
 #include "kv/server/space/refusals.h"
 #include "kv/server/leases/resends.h"
 #include "kv/server/leases/unsaved.h"
 #include "kv/server/space/space.h"
+#include "kv/store/space/protection.h"
 
 #include <stdlib.h>
 
@@ -83,8 +85,12 @@ static void recall_one(void *ctx, const struct kv__conflict *conflict)
 static enum obstacle recall_for(const struct kv__query *q)
 {
     struct recall recall = {.q = q};
-    conflicts(q, recall_one, &recall);
-    return recall.worst;
+    return conflicts(q, recall_one, &recall) && !recall.worst ? OBSTACLE_LEASE : recall.worst;
+}
+
+static void recall_for_adoption(void *server, const struct kv__conflict *conflict)
+{
+    kv__leases_recall(server, conflict);
 }
 
 static bool is_poll(const struct kv__query *q) { return q->op.code == KV_LEASE_POLL || q->op.code == KV_KEPT_POLL; }
@@ -277,6 +283,7 @@ static void review(struct timer *timer)
         review_changes(container_of(link, struct kv__conn, link), now, &refused);
         review_queries(container_of(link, struct kv__conn, link), false, now, &ready, &refused);
     }
+    if (s->leading && kv__adoption_conflicts(s->store, recall_for_adoption, s)) review_by(s, now + REVIEW_NS);
     /* Polls come last, so that they deliver the recalls of this review. */
     list_for_each(link, &s->conns)
         review_queries(container_of(link, struct kv__conn, link), true, now, &ready, &refused);
@@ -289,7 +296,9 @@ static void review(struct timer *timer)
 
 void kv__blocked_applied(struct kv_server *s)
 {
-    if (s->review->blocked_bytes && s->review->releases != s->store->local.lease_releases) review_by(s, 0);
+    const bool waits = s->review->blocked_bytes || (s->leading && fs_adoption_root(&s->store->fs));
+    const bool has_news = s->review->releases != s->store->local.lease_releases;
+    if (waits && (has_news || (s->review->at == UINT64_MAX && !s->review->blocked_bytes))) review_by(s, 0);
 }
 
 void kv__blocked_end_polls(struct kv__conn *c)

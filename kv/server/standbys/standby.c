@@ -201,5 +201,7 @@ void kv__standby_status(const struct kv_server *s, struct buf *out)
     if (!count) return;
     STATUS_PUT(out, standby_lag_seconds, lag_s);
     for (struct fs_volume volume = {0}; fs_volume_next(&s->store->fs, volume.id, &volume);)
-        if (volume.no_snapshots) buf_printf(out, "standby_omits.%" PRIu64 " 1\n", volume.id);
+        if (volume.no_snapshots || volume.no_standby)
+            buf_printf(out, "standby_omits.%" PRIu64 " %d\n", volume.id,
+                       volume.no_snapshots ? FS_VOLUME_NO_SNAPSHOTS : FS_VOLUME_NO_STANDBY);
 }

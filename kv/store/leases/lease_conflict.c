@@ -9,6 +9,7 @@
 #include "kv/proto/file_effect.h"
 #include "kv/store/entries/entries.h"
 #include "kv/store/locks/exclusive.h"
+#include "kv/store/space/protection.h"
 #include "kv/store/space/volumes.h"
 
 #define DIRENT_BYTES_MIN 24u   /* A READDIR entry takes at least this much of a page. */
@@ -245,6 +246,7 @@ bool kv__conflicts(const struct kv__store *st, uint64_t session, const struct kv
 {
     struct search s = {.st = st, .op = op, .session = session, .report = report, .ctx = ctx};
     if (!st->leases.present || (!kv_is_change(op->code) && st->leases.writers == 0)) return false;
+    if (kv__adoption_delays(st, op)) return true;
     s.returns_index = op->code == KV_ENTRY_READ;
     bool has_entries = st->level >= LEVEL_0_9 && (op->code == KV_ENTRY_READ || kv__changes_entries(op->code));
     kv_footprint(&st->fs, op, has_entries ? check_entry_inode : check_inode, &s);

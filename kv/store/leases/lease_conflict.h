@@ -10,7 +10,8 @@ bool kv__may_run(const struct kv__store *st, const struct fs_attr *attr);
 /* Such a lease is not returned, so its conflict has the same `level` and `keep`. */
 static inline bool kv__is_program(const struct kv__conflict *conflict) { return conflict->level == conflict->keep; }
 
-/* Whether any lease conflicts with `op` of `session`. Reports each one unless `report` is NULL. */
+/* Whether any lease conflicts with `op` of `session`. Reports each one unless `report` is NULL. An adoption
+ * counts as a conflict too, but is not reported (kv/store/space/protection.h). */
 bool kv__conflicts(const struct kv__store *st, uint64_t session, const struct kv_op *op, kv__conflict_fn *report,
                    void *ctx);
 

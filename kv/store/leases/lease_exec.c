@@ -1,4 +1,5 @@
 /* lease_exec.c - see lease_exec.h. */
+#include "fs/accounts/adoption.h"
 #include "kv/proto/file_effect.h"
 #include "kv/store/leases/lease_conflict.h"
 
@@ -130,7 +131,7 @@ static enum kv_lease grantable(const struct run *r, const struct kv_lease_reques
 {
     struct fs_attr attr;
     if (request->level < KV_LEASE_ATTR || r->holder.leases >= allowed->leases) return KV_LEASE_NONE;
-    if (is_foreign(r->st, request->ino)) return KV_LEASE_NONE;
+    if (is_foreign(r->st, request->ino) || fs_adoption_covers(&r->st->fs, request->ino)) return KV_LEASE_NONE;
     if (kv__marked_by_others(r->st->map, request->ino, r->holder.session)) return KV_LEASE_NONE;
     if (!kv__cacheable(r->st, request->ino, &attr) || others_hold_more(r, request->ino, KV_LEASE_SHARED))
         return KV_LEASE_NONE;
@@ -422,10 +423,12 @@ void kv__lease_session_ends(struct kv__store *st, uint64_t session)
     if (st->leases.present) end_holder(st, session);
 }
 
+static bool may_block(const struct kv__store *st) { return kv__lease_rows_exist(st->map) || fs_adoption_root(&st->fs); }
+
 void kv__lease_recount(struct kv__store *st)
 {
     struct kv__holder holder = {0};
-    st->leases.present = kv__lease_rows_exist(st->map);
+    st->leases.present = may_block(st);
     st->leases.exclusive = st->leases.writers = 0;
     while (kv__holder_next(st->map, holder.session, &holder)) count_exclusive(st, 0, &holder);
 }
@@ -434,5 +437,5 @@ void kv__lease_batch_ends(struct kv__store *st)
 {
     if (!st->leases.present) return;
     kv__lease_sweep(st->map);
-    st->leases.present = kv__lease_rows_exist(st->map);
+    st->leases.present = may_block(st);
 }

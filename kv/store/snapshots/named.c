@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/scoped.h"
+#include "fs/accounts/adoption.h"
 #include "fs/snapshots/omitted.h"
 #include "kv/proto/first_schedule.h"
 #include "kv/store/snapshots/holds.h"
@@ -92,6 +93,13 @@ static struct slice unused_name(const struct kv__store *st, const char *word, ch
     return kv__unused_snapshot_name(&st->fs, 0, word, wall_seconds(st), name);
 }
 
+static int create_snapshot(struct kv__store *st, struct fs_snapshot *snapshot)
+{
+    const int err = fs_snapshot_create(&st->fs, snapshot);
+    if (!err && st->site == KV_SITE_STANDBY) fs_snapshot_omit_absent(&st->fs);
+    return err;
+}
+
 static int create_manual(struct kv__store *st, const struct kv_op *op, uint64_t index, struct kv_reply *reply)
 {
     char name[KV__NAME_BYTES];
@@ -102,7 +110,7 @@ static int create_manual(struct kv__store *st, const struct kv_op *op, uint64_t 
     kv__pins_session_ends(st, st->cur.id); /* This ends the session's SNAPSHOT_PREPARE. */
     if (kv_snapshot_name_problem(snapshot.name)) return -EINVAL;
     if (count_kind(&st->fs, KV_SNAPSHOT_MANUAL, 0) >= KV_SNAPSHOTS_PER_KIND) return -EMLINK;
-    int err = fs_snapshot_create(&st->fs, &snapshot);
+    int err = create_snapshot(st, &snapshot);
     if (!err && st->site == KV_SITE_STANDBY)
         kv__origin_share(st, snapshot.id - 1, kv__origin_of(st, kv__site_state(st).base));
     reply->off = snapshot.id;
@@ -119,7 +127,7 @@ int kv__named_take(struct kv__store *st, enum kv_snapshot_kind kind, const char 
     char name[KV__NAME_BYTES];
     struct fs_snapshot snapshot = {
         .kind = (uint8_t)kind, .index = index, .time = st->wall, .name = unused_name(st, word, name)};
-    return fs_snapshot_create(&st->fs, &snapshot);
+    return create_snapshot(st, &snapshot);
 }
 
 int kv__named_delete(struct kv__store *st, uint32_t id)
@@ -217,7 +225,7 @@ static bool is_due(const struct schedule_row *row, unsigned kind, uint64_t now_s
 
 bool kv__named_due(const struct kv__store *st, uint64_t now_s)
 {
-    if (st->site != KV_SITE_PRIMARY) return false;
+    if (st->site != KV_SITE_PRIMARY || fs_adoption_root(&st->fs)) return false;
     struct schedule_row row = load_row(st->map);
     for (unsigned kind = KV_SNAPSHOT_MANUAL + 1; kind < KV_SNAPSHOT_KINDS; kind++)
         if (is_due(&row, kind, now_s)) return true;
@@ -259,8 +267,7 @@ static void run_schedule(struct kv__store *st, uint64_t now_s, uint64_t index)
         snapshot.name = kv__snapshot_name(kv_snapshot_kind_name(kind), row.slot[kind], name);
         if (fs_snapshot_named(&st->fs, snapshot.name, &other)) continue;
         keep_newest(st, kind, row.schedule.keep[kind] - 1);
-        if (fs_snapshot_create(&st->fs, &snapshot) == 0 && !kv__keeps_own_history(st))
-            fs_snapshot_omit_unscheduled(&st->fs);
+        if (create_snapshot(st, &snapshot) == 0 && !kv__keeps_own_history(st)) fs_snapshot_omit_unscheduled(&st->fs);
     }
     if (st->fs.newest.id > before && !fs_snapshot_is_whole(st->map, st->fs.newest.id)) {
         kv__named_offer_whole(st, index);
@@ -438,7 +445,7 @@ static int execute(struct kv__store *st, const struct kv_op *op, uint64_t index,
             set_last_whole(st, op);
         else if (op->off2)
             expire(st, op->off2);
-        else if (st->site == KV_SITE_PRIMARY)
+        else if (st->site == KV_SITE_PRIMARY && !fs_adoption_root(&st->fs))
             run_schedule(st, min_u64(op->off, KV__TIME_MAX_S), index);
         kv__named_prune_copies(st);
         return 0;

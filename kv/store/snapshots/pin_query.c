@@ -85,7 +85,7 @@ static void emit_options(struct scan *s, const struct fs_volume *v)
 {
     char text[sizeof "4294967295"];
     const uint32_t left_out = FS_VOLUME_EXCLUSIVE | (s->snapshot ? FS_VOLUME_UNFINISHED : 0);
-    const uint32_t options = fs_volume_options(v) & FS_VOLUME_OPTIONS_0_13 & ~left_out;
+    const uint32_t options = fs_volume_options(v) & FS_VOLUME_CARRIED & ~left_out;
     snprintf(text, sizeof text, "%u", options);
     const struct kv_scan_record exclusive = {.kind = KV_SCAN_XATTR, .name = slice_str(KV_EXCLUSIVE_XATTR)};
     const struct kv_scan_record others = {
@@ -113,7 +113,7 @@ static void emit_volume(struct scan *s)
     if (find_volume(s, &v)) snprintf(text, sizeof text, "%" PRIu64 " %" PRIu64, v.limit.bytes, v.limit.files);
     const struct kv_scan_record record = {
         .kind = KV_SCAN_XATTR, .name = slice_str(KV_SNAPSHOT_VOLUME_XATTR), .value = slice_str(text)};
-    const bool omitted = s->snapshot && fs_snapshot_omits(s->limits->map, s->snapshot, s->attr.ino);
+    const bool omitted = s->snapshot && !v.no_snapshots && fs_snapshot_omits(s->limits->map, s->snapshot, s->attr.ino);
     const struct kv_scan_record excluded = {.kind = KV_SCAN_XATTR,
                                             .name = slice_str(KV_SNAPSHOT_EXCLUDED_XATTR),
                                             .value = slice_str(omitted ? KV_EXCLUDED_BY_SCHEDULE : "")};

@@ -261,17 +261,20 @@ static int set_schedule(struct kv__store *st, const struct kv_op *op)
 }
 
 /* Snapshots of a half-finished rollback would displace the one that is needed to finish it. */
-static bool is_paused(const struct fs *fs, uint64_t id)
+static bool is_paused(const struct kv__store *st, uint64_t id)
 {
-    struct fs_volume volume;
-    return (fs_volume_get(fs, id, &volume) && volume.unfinished) || census_of(fs, id).total >= WITH_HELD_MAX;
+    const struct fs *fs = &st->fs;
+    struct fs_volume volume = {0};
+    fs_volume_get(fs, id, &volume);
+    if (volume.no_standby && st->site == KV_SITE_STANDBY) return true; /* No file arrives. */
+    return volume.unfinished || census_of(fs, id).total >= WITH_HELD_MAX;
 }
 
 /* The new snapshots come first, so that a failure to take one deletes none. Returns the work that it has done. */
 static uint32_t run_volume(struct kv__store *st, uint64_t volume, uint64_t now_s, uint64_t index)
 {
     struct kv__volume_schedule row = kv__volume_schedule_load(st->map, volume);
-    if (is_paused(&st->fs, volume)) {
+    if (is_paused(st, volume)) {
         row.idle_from = now_s;
         row.idle_until = now_s + PAUSE_S;
         kv__volume_schedule_save(st->map, volume, &row);

@@ -12,6 +12,7 @@
 #include "kv/store/locks/exclusive.h"
 #include "kv/store/locks/services.h"
 #include "kv/store/snapshots/volume_snapshots.h"
+#include "kv/store/space/protection.h"
 
 static int set_limits(struct fs *fs, const struct kv_op *op)
 {
@@ -41,7 +42,7 @@ static int create(struct fs *fs, const struct fs_ctx *ctx, const struct kv_op *o
     struct fs_volume other;
     struct fs_volume settings = {.limit = {.bytes = op->len, .files = op->off},
                                  .predecessor = fs_volume_get(fs, op->ino2, &other) ? 0 : op->ino2};
-    const uint32_t older = fs->level >= LEVEL_0_13 ? op->flags & ~(uint32_t)FS_VOLUME_OPTIONS_0_13 : op->flags;
+    const uint32_t older = fs->level >= LEVEL_0_13 ? op->flags & ~(uint32_t)FS_VOLUME_CARRIED : op->flags;
     const bool unscheduled = fs->level >= LEVEL_0_12 && older == KV_UNSCHEDULED;
     if (older & ~(uint32_t)FS_VOLUME_NO_SNAPSHOTS && !unscheduled) return -EINVAL;
     fs_volume_take_options(&settings, op->flags);
@@ -75,7 +76,11 @@ int kv__volumes_exec(struct kv__store *st, const struct fs_ctx *ctx, const struc
     if (op->code == KV_VOLUME_EXCLUSIVE) return kv__exclusive_set(st, op);
     if (op->code == KV_VOLUME_MARK) return kv__exclusive_mark(st, op);
     if (op->code == KV_VOLUME_SET) return set_limits(&st->fs, op);
-    return op->code == KV_VOLUME_DELETE ? remove_volume(st, ctx, op) : create(&st->fs, ctx, op, &reply->attr);
+    if (op->code == KV_VOLUME_PROTECT) return kv__protect(st, op);
+    if (op->code == KV_VOLUME_ADOPT) return kv__adopt(st, op);
+    if (op->code == KV_VOLUME_DELETE) return remove_volume(st, ctx, op);
+    const int err = kv__protection_refusal(st, op->flags);
+    return err ? err : create(&st->fs, ctx, op, &reply->attr);
 }
 
 static int list_unscheduled(const struct fs *fs, const struct kv_op *op, struct kv__result *res)
@@ -84,7 +89,7 @@ static int list_unscheduled(const struct fs *fs, const struct kv_op *op, struct 
     uint64_t id = fs_untagged(op->ino), last = op->flags & KV_VOLUME_ONLY_ONE ? id + 1 : UINT64_MAX;
     if (fs_tag_of(op->ino) && !fs_snapshot_tagged(fs, op->ino, &snapshot)) return -ESTALE;
     while ((id = snapshot.id ? fs_omitted_next(fs->map, snapshot.id, id) : fs_unscheduled_next(fs, id)) && id <= last)
-        put_u64(&res->data, id);
+        if (kv__has_snapshots(fs, id)) put_u64(&res->data, id);
     res->reply.data = buf_slice(&res->data);
     return 0;
 }

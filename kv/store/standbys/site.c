@@ -2,6 +2,7 @@
 #include "kv/store/standbys/site.h"
 
 #include "base/codec.h"
+#include "fs/data/parity_mark.h"
 #include "fs/snapshots/omitted.h"
 
 enum { PREFIX_BYTES = 2, NUMBERED_BYTES = PREFIX_BYTES + sizeof(uint64_t) };
@@ -54,6 +55,7 @@ void kv__site_save(struct kv__store *st, const struct kv_site_state *state)
     omap_put(st->map, slice_of(STATE_KEY, sizeof STATE_KEY), buf_slice(&row));
     buf_free(&row);
     st->site = state->role;
+    fs_marks_pause(&st->fs, state->phase != KV_STANDBY_IDLE);
 }
 
 static void code_past(struct codec c, struct kv__site_past *past)
@@ -112,6 +114,7 @@ static bool decode(struct slice key, struct slice row, struct kv_standby *out)
     const unsigned flags = reader_left(&in) ? get_u8(&in) : 0;
     out->damaged = flags & KV_REPORT_DAMAGED;
     out->takes_blocks = flags & KV_REPORT_TAKES_BLOCKS;
+    out->omits_volumes = flags & KV_REPORT_OMITS;
     return slice_eq(key, key_of(&own, out->machine));
 }
 
@@ -126,7 +129,9 @@ void kv__standby_save(struct kv__store *st, const struct kv_standby *standby)
         put_i64(&row, standby->remembered);
     }
     check(st->level >= LEVEL_0_8 || !standby->damaged);
-    const int flags = (standby->damaged ? KV_REPORT_DAMAGED : 0) | (standby->takes_blocks ? KV_REPORT_TAKES_BLOCKS : 0);
+    const int flags = (standby->damaged ? KV_REPORT_DAMAGED : 0) |
+                      (standby->takes_blocks ? KV_REPORT_TAKES_BLOCKS : 0) |
+                      (standby->omits_volumes ? KV_REPORT_OMITS : 0);
     if (flags) put_u8(&row, (uint8_t)flags);
     omap_put(st->map, key_of(&key, standby->machine), buf_slice(&row));
     buf_free(&row);

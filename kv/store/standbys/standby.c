@@ -17,6 +17,7 @@
  *   zeros, and the next delta needs the exact tree. */
 #include "kv/store/standbys/standby.h"
 
+#include "fs/snapshots/unsent.h"
 #include "kv/store/identities/alias.h"
 #include "kv/store/snapshots/named.h"
 #include "kv/store/leases/silent.h"
@@ -57,6 +58,8 @@ int kv__site_refusal(const struct kv__store *st, const struct kv_op *op)
         return QE_STANDBY;
     case KV_VOLUME_SET:
     case KV_VOLUME_EXCLUSIVE:
+    case KV_VOLUME_PROTECT:
+    case KV_VOLUME_ADOPT:
         return -EROFS;
     default:
         break;
@@ -116,6 +119,7 @@ static int follow(struct kv__store *st, struct kv_site_state *state, const struc
         if (err) return err;
     }
     if (st->level < LEVEL_0_7) return 0;
+    fs_unsent_keep_own(&st->fs);
     struct kv__site_past past = kv__site_past(st);
     past.followed_at = st->wall;
     past.own_files = empty ? 0 : state->base.id;
@@ -151,6 +155,18 @@ static void remember_promotion(struct kv__store *st, struct kv_site_state *state
     state->progress.origin = (struct kv_snapshot_ref){0};
 }
 
+/* A service would start on the empty volume, and make a new database there. */
+static void mark_absent_volumes(struct fs *fs)
+{
+    struct fs_volume volume;
+    for (uint64_t id = 0; (id = fs_unsent_next(fs, id));) {
+        if (!fs_volume_get(fs, id, &volume) || !fs_unsent_is_absent(fs, &volume)) continue;
+        fs_volume_switch(fs, id, FS_VOLUME_UNFINISHED, true);
+        fs_volume_advise(fs, id, slice_str("it has --no-standby, so its files have stayed at the former source"));
+    }
+    fs_unsent_release_own(fs);
+}
+
 /* The role changes with the last part of the rewind, so an abandoned promotion leaves a working standby. The base
  * stays, because the old source needs it to follow. */
 static int promote(struct kv__store *st, struct kv_site_state *state, const struct kv_op *op, uint64_t index)
@@ -167,6 +183,7 @@ static int promote(struct kv__store *st, struct kv_site_state *state, const stru
     if (state->role == KV_SITE_STANDBY) { /* Imports have made no events. */
         kv__history_cut(&st->local.history);
         kv__history_cut(&st->local.feed.ring);
+        mark_absent_volumes(&st->fs);
     }
     if (st->level >= LEVEL_0_7) remember_promotion(st, state);
     *state =

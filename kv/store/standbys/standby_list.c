@@ -55,6 +55,7 @@ static void take_flags(const struct kv__store *st, struct kv_standby *standby, u
     if (st->level < LEVEL_0_9 && flags) flags = KV_REPORT_DAMAGED;
     if (!(flags & KV_REPORT_DAMAGE_UNKNOWN)) standby->damaged = flags & KV_REPORT_DAMAGED;
     standby->takes_blocks = flags & KV_REPORT_TAKES_BLOCKS;
+    standby->omits_volumes = st->level >= LEVEL_0_15 && flags & KV_REPORT_OMITS;
 }
 
 static int report(struct kv__store *st, struct kv_standby *standby, struct slice encoded, uint64_t *has)

@@ -1,4 +1,5 @@
 /* standby_query.c - the queries of a transfer between two clusters. See standby.h. */
+#include "fs/snapshots/unsent.h"
 #include "kv/store/snapshots/pins.h"
 #include "kv/store/standbys/standby.h"
 
@@ -10,9 +11,10 @@ static int site_status(const struct kv__store *st, const struct kv_op *op, struc
     struct fs_usage usage;
     if (fs_getattr(&st->fs, FS_ROOT_INO, &root)) return -EUCLEAN;
     fs_usage(&st->fs, &usage);
+    const uint64_t unsent = min_u64(fs_unsent_bytes(st->map, st->fs.newest.id), st->fs.newest.bytes);
     const struct kv_site_status status = {.state = kv__site_state(st),
                                           .newest = kv__snapshot_ref(&st->fs.newest),
-                                          .newest_bytes = st->fs.newest.bytes,
+                                          .newest_bytes = st->fs.newest.bytes - unsent,
                                           .next_ino = st->fs.newest.next_ino,
                                           .lineage = root.btime,
                                           .empty = usage.files + usage.dirs == 1 && !root.size && !root.has_xattr};

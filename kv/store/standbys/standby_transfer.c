@@ -236,7 +236,7 @@ static void clean_up(struct kv__store *st, const struct kv_site_state *state, ui
     kv__named_prune_hidden(st);
 }
 
-/* Only a further comparison finds the holes that an import has left. */
+/* Only a comparison finds the holes that an import has left, and only it can do without a rewind. */
 static int demand_comparison(struct kv__store *st, struct kv_site_state *state)
 {
     state->repair = true;
@@ -272,10 +272,17 @@ static int publish(struct kv__store *st, struct kv_site_state *state, const stru
 
 /* ---- going back ---- */
 
+static bool may_start_at(const struct kv__store *st, const struct kv_site_state *state, struct kv_snapshot_ref start)
+{
+    return !kv__snapshot_exists(&st->fs, start) || start.id == state->base.id || start.id == state->partial ||
+           fs_import_may_rewind(&st->fs, start.id);
+}
+
 static int rebase(struct kv__store *st, struct kv_site_state *state, struct kv_snapshot_ref common,
                   struct kv_snapshot_ref origin)
 {
     int64_t time = origin.time;
+    if (!may_start_at(st, state, common)) return demand_comparison(st, state);
     if (kv__snapshot_exists(&st->fs, common))
         state->base = common;
     else if (!common.id || !kv_same_snapshot(common, state->progress.origin) || state->partial)
@@ -330,6 +337,7 @@ static int copy_from(struct kv__store *st, struct kv_site_state *state, const st
     const struct kv_snapshot_ref target = refs[0], start = refs[1], start_origin = refs[2];
     if (st->level < LEVEL_0_7 || !target.id || !start.id || !start_origin.id) return -EINVAL;
     if (start.id != state->partial && !kv__snapshot_exists(&st->fs, start)) return -ESTALE;
+    if (!may_start_at(st, state, start)) return demand_comparison(st, state);
     int err = rewind_part(st, state, start.id, index);
     if (err) {
         enter_phase(state, KV_STANDBY_REWINDING); /* A part of the page may have been applied. */

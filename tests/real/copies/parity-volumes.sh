@@ -23,14 +23,14 @@ with open(sys.argv[1], "r+b", buffering=0) as file:
         os.fsync(file.fileno())' "$1"
 }
 
-say "the scope has to be chosen, and a volume's option is fixed"
+say "the scope has to be chosen"
 expect 1 "gains nothing with 3 copies.*parity on --volumes" parity on
 expect 0 "no volume has --parity yet" parity on --volumes --dry-run
 parity off # Otherwise the new volume would turn it on.
 expect 0 "parity is off.*quorumfs parity on --volumes" volume create /films --parity
 volume create /docs
 mkdir films docs
-expect 1 "fixed when a volume is created.*with .mv" volume set /docs --parity
+expect 0 "Nothing was changed" volume set /docs --parity --dry-run
 expect 0 "/films  \(parity\)" volume list
 volume export | grep -q '"parity": true'
 expect 1 "run .quorumfs parity on --volumes.*--all" parity on

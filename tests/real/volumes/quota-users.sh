@@ -54,7 +54,7 @@ manual_example VOLUMES "A quota for an existing directory" | sed "s|/mnt/quorumf
 for copy in rsync tar data; do describe ann/$copy | diff "$WORK/wanted" -; done
 expect 1 'quota exceeded' ann touch ann/more
 matches_walk
-ann rm -r ann/{rsync,tar,data.old} ann/data/*
+ann rm -r ann/{rsync,tar} ann/data/*
 
 say "also in set-group-ID directories of a group that is at its limit"
 install -d -m 2775 -o $ANN -g $LAB shared/lab shared/lab/{data,data/sub}

@@ -20,7 +20,7 @@ say "mistakes are refused and leave nothing behind"
 volume create /teams/web --size 1M --files 5
 expect 1 'volume already' volume create /teams/web
 expect 1 'do not nest' volume create /teams/web/a/b
-expect 1 'not empty' volume create /used
+expect 1 'only a new or empty directory' volume create /used --no-snapshots
 expect 1 'root of the cluster' volume create /
 expect 1 'not a volume' volume set /used --size 1M
 expect 1 'not a volume' volume delete /empty

@@ -1,6 +1,8 @@
 /* client.c - changes the files of a run. */
 #include "tests/sim/laws/laws.h"
 
+#include <sys/stat.h>
+
 #include "kv/proto/repack.h"
 #include "sim/check/check_log.h"
 #include "sim/codec.h"
@@ -112,7 +114,10 @@ static struct outcome create(struct laws *w, uint32_t bytes, bool is_film)
 
 int laws_create_volume(struct laws *w, unsigned film_percent)
 {
+    const struct kv_op directory = {
+        .code = KV_MKNOD, .ino = FS_ROOT_INO, .name = slice_str(LAWS_VOLUME), .mode = S_IFDIR | 0755};
     w->film_percent = film_percent;
+    if (w->protects_late) return laws_call(w, directory);
     return laws_call(w, (struct kv_op){.code = KV_VOLUME_CREATE_WITH,
                                        .ino = FS_ROOT_INO,
                                        .name = slice_str(LAWS_VOLUME),

@@ -191,6 +191,7 @@ struct laws {
     uint64_t disturbed_at;         /* the time of the last fault or command */
     uint64_t fault_at;             /* when the last fault began */
     bool is_random, failing_disks;
+    bool protects_late;      /* The films begin in a plain directory; see protection.c. */
     bool uses_volumes;       /* See volumes.c. */
     bool has_failed_job;     /* so some volume may be held or unfinished */
     struct laws *standby;    /* or NULL */
@@ -233,7 +234,7 @@ static inline struct laws_copy *laws_copy_on(struct laws_file *f, const struct l
 /* Starts a cluster. `layout` has the number of stores of each member, or w for a witness. NULL draws one. */
 struct laws *laws_new(uint64_t seed, const char *layout);
 /* Draws a layout with enough storage members for parity, and creates a volume of each kind. */
-struct laws *laws_new_mixed(uint64_t seed);
+struct laws *laws_new_mixed(uint64_t seed, bool protects_late);
 void laws_free(struct laws *w);
 void laws_provision(struct laws *w, struct laws_machine *m, bool witness); /* draws its disks and starts it */
 void laws_switch_off(struct laws *w, struct laws_machine *m);
@@ -297,6 +298,16 @@ extern const char *const laws_event_names[LAWS_EVENTS];
 void laws_begin_volumes(struct laws *w); /* It creates the volume of documents. */
 void laws_use_volumes(struct laws *w);   /* draws one action */
 void laws_finish_volumes(struct laws *w);
+
+/* ---- protection.c ---- */
+
+struct laws_protections {
+    unsigned adopted, converted, omitted, sent_again; /* of films that existed, in all runs */
+};
+extern struct laws_protections laws_protections;
+
+bool laws_films_have_parity(struct laws *w);
+void laws_change_protection(struct laws *w); /* draws one command, and does not wait for the leader's work */
 
 /* ---- standby.c ---- */
 

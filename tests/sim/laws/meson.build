@@ -18,7 +18,7 @@ sim_laws_sources = files(
   'model.c',
   'model_stories.c',
   'operator.c',
-  'parity_stories.c',
+  'parity_stories.c', 'protection.c',
   'readable.c',
   'reads.c',
   'recover.c',

@@ -183,7 +183,8 @@ static void change_names(struct laws_model *m, const struct kv_op *op, const str
     if (op->code == KV_LINK) give_name(m, op->ino, entry.text);
     if (op->code == KV_DISPLACE && op->ino2) give_name(m, op->ino2, entry.text);
     if (op->code == KV_RENAME) rename_entry(m, entry.text, entry_of(m, op->ino2, op->name2).text);
-    if (op->code == KV_VOLUME_CREATE || op->code == KV_VOLUME_CREATE_WITH)
+    const bool awaits_adoption = op->code == KV_MKNOD && slice_eq(op->name, slice_str(LAWS_VOLUME));
+    if (op->code == KV_VOLUME_CREATE || op->code == KV_VOLUME_CREATE_WITH || awaits_adoption)
         omap_put(m->volumes, key_of(&made->ino), op->name);
     if (op->code == KV_VOLUME_DELETE)
         omap_del(m->volumes, key_of(&(uint64_t){laws_model_find(m->volumes, entry.text)}));

@@ -64,6 +64,7 @@ static int list_directory(struct laws *w, uint64_t ino, const char *prefix, stru
     struct slice name;
     struct fs_attr attr;
     int err = laws_ask(w, (struct kv_op){.code = KV_READDIR, .ino = ino, .len = KV_DATA_MAX}, &list);
+    if (err == -ENODATA && w->model->store->site == KV_SITE_STANDBY) err = 0; /* Its model lacks the files too. */
     for (struct reader in = reader_of(buf_slice(&list)); !err && kv_dirent_next(&in, &name, &attr); buf_clear(&path)) {
         buf_printf(&path, "%s%.*s", prefix, (int)name.n, name.p);
         if (S_ISDIR(attr.mode)) {

@@ -3,6 +3,9 @@
  * Its time passes only while the transfer waits for it. Its model knows no files of its own, and takes each published
  * tree from the model of the source. Each transfer runs as a new service, which is killed after a number of waits. */
 #include "admin/standby/transfer/standby.h"
+#include "fs/inode.h"
+#include "fs/snapshots/history.h"
+#include "fs/snapshots/unsent.h"
 #include "kv/store/standbys/site.h"
 #include "sim/codec.h"
 #include "tests/sim/laws/story.h"
@@ -46,10 +49,21 @@ void laws_add_standby(struct laws *w)
 
 static void adopt_tree(struct laws_model *m, uint32_t id, const struct laws_model *source, uint32_t origin)
 {
+    const struct slice unsent = fs__unsent_list(source->store->map, origin);
+    struct omap_iter it;
+    struct slice contents;
+    struct inode n;
     omap_free(m->trees[id]);
     omap_free(m->names[id]);
-    m->trees[id] = omap_snapshot(source->trees[origin]);
-    m->names[id] = omap_snapshot(source->names[origin]);
+    m->trees[id] = omap_new();
+    m->names[id] = omap_new();
+    for (omap_seek(&it, source->names[origin], slice_of("", 1)); it.valid; omap_next(&it)) {
+        const bool is_known = fs__saved_inode(source->store->map, load_u64(omap_iter_key(&it).p), origin, &n);
+        if (is_known && fs__unsent_has(unsent, n.volume)) continue;
+        check(omap_get(source->trees[origin], omap_iter_value(&it), &contents));
+        omap_put(m->names[id], omap_iter_key(&it), omap_iter_value(&it));
+        omap_put(m->trees[id], omap_iter_value(&it), contents);
+    }
 }
 
 /* The source has taken the origin since its last recovery, or its model would not know it. */

@@ -50,6 +50,7 @@
 enum { STEPS = 16, SHORTAGE_EVERY = 4, SEEDS = 400, DISK_SEEDS = 60, COVERING_SEEDS = 40, STORY_SEEDS = 10 };
 enum { ZONE_STORY_SEEDS = 2, HISTORY_STORY_SEEDS = 3 };
 enum { PARITY_SEEDS = 16, PARITY_STORY_SEEDS = 4, VOLUME_SEEDS = 16, VOLUME_STORY_SEEDS = 3 };
+enum { PROTECTION_SEEDS = 10 };
 
 static void write_files(struct laws *w)
 {
@@ -215,7 +216,19 @@ static void test_laws_with_parity(void **state)
     if (sim_seed_count(PARITY_SEEDS) >= PARITY_SEEDS) assert_true(coded_runs >= PARITY_SEEDS / 2);
 }
 
-static void run_with_volumes(uint64_t seed) { run_with(laws_new_mixed(seed), seed % 5 == 0); }
+static void run_with_volumes(uint64_t seed) { run_with(laws_new_mixed(seed, false), seed % 5 == 0); }
+
+static void run_with_late_protection(uint64_t seed) { run_with(laws_new_mixed(seed, true), seed % 5 == 0); }
+
+static void test_laws_with_late_protection(void **state)
+{
+    const struct laws_protections *seen = &laws_protections;
+    sim_seeds(1, PROTECTION_SEEDS, run_with_late_protection);
+    print_message("%u adoptions, %u conversions to parity, %u times --no-standby, and %u times --standby\n",
+                  seen->adopted, seen->converted, seen->omitted, seen->sent_again);
+    if (sim_seed_count(PROTECTION_SEEDS) < PROTECTION_SEEDS) return;
+    assert_true(seen->adopted && seen->converted && seen->omitted && seen->sent_again);
+}
 
 static void test_laws_with_parity_volumes(void **state)
 {
@@ -289,6 +302,7 @@ int main(int argc, char **argv)
                                        cmocka_unit_test(test_laws_with_compression),
                                        cmocka_unit_test(test_laws_with_parity),
                                        cmocka_unit_test(test_laws_with_parity_volumes),
+                                       cmocka_unit_test(test_laws_with_late_protection),
                                        cmocka_unit_test(test_stories)};
     const char *only = getenv("QFS_ONLY");
     bool names_story = only && strncmp(only, "test_", strlen("test_")) != 0;

@@ -250,7 +250,8 @@ static void undelete_file(struct laws *w, const struct fs_snapshot *snapshot, bo
     const bool is_unreadable = crosses && j.job.err == -EIO &&
                                (sim_has_lost_data(w->cluster) || laws_reports(w, PROBLEM_DATA_UNREACHABLE, 0, ""));
     const int err = laws_end_job(&j, is_unreadable ? -EIO : 0);
-    if (!err) require_copy(w, snapshot->id, from.text, to.text + 1, !crosses && count_rewrites(w) == rewrites);
+    const bool shares = !crosses && count_rewrites(w) == rewrites && (snapshot->volume || !w->protects_late);
+    if (!err) require_copy(w, snapshot->id, from.text, to.text + 1, shares);
     laws_events[LAWS_FILE_UNDELETED] += !err;
     laws_events[LAWS_UNDELETE_CROSSED] += !err && crosses;
 }
@@ -291,8 +292,8 @@ void laws_begin_volumes(struct laws *w)
         kv_op_volume_create(FS_ROOT_INO, slice_str(LAWS_DOCUMENTS), &(struct fs_volume){0}, 0, 0);
     w->uses_volumes = true;
     REQUIRE(w, laws_call(w, create) == 0);
-    schedule_volume(w, first_volume(w, prng_chance(&w->rng, 50)));
-    if (!w->is_random || prng_chance(&w->rng, 40)) laws_add_standby(w);
+    schedule_volume(w, first_volume(w, prng_chance(&w->rng, 50) && !w->protects_late));
+    if (!w->is_random || prng_chance(&w->rng, w->protects_late ? 70 : 40)) laws_add_standby(w);
 }
 
 static void delete_snapshot(struct laws *w, const struct fs_snapshot *drawn)
@@ -308,6 +309,7 @@ static void delete_snapshot(struct laws *w, const struct fs_snapshot *drawn)
 void laws_use_volumes(struct laws *w)
 {
     if (laws_call(w, (struct kv_op){.code = KV_SNAPSHOT_HOLD, .flags = KV_HOLD_END})) return;
+    if (w->protects_late && (!laws_films_have_parity(w) || prng_chance(&w->rng, 25))) return laws_change_protection(w);
     const uint64_t volume = draw_inode(w, w->model->volumes, NULL), what = prng_below(&w->rng, 100);
     const bool is_clone = volume != first_volume(w, true) && volume != first_volume(w, false);
     const struct fs_snapshot own = draw_snapshot(w, volume), any = draw_snapshot(w, 0);
@@ -331,6 +333,7 @@ void laws_use_volumes(struct laws *w)
 
 void laws_finish_volumes(struct laws *w)
 {
+    for (unsigned i = 0; i < 20 && w->protects_late && !laws_films_have_parity(w); i++) laws_change_protection(w);
     if (w->standby && !laws_take_snapshot(w) && take_snapshot(w, first_volume(w, true)).id) laws_check_standby(w);
 }
 

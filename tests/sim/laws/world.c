@@ -152,9 +152,10 @@ static struct laws *create(uint64_t seed, const char *layout, bool codes)
 
 struct laws *laws_new(uint64_t seed, const char *layout) { return create(seed, layout, sim_codes(seed)); }
 
-struct laws *laws_new_mixed(uint64_t seed)
+struct laws *laws_new_mixed(uint64_t seed, bool protects_late)
 {
     struct laws *w = create(seed, NULL, true);
+    w->protects_late = protects_late;
     laws_sleep(w, 3000);
     check(laws_create_volume(w, (unsigned)prng_between(&w->rng, 50, 90)) == 0);
     laws_begin_volumes(w);

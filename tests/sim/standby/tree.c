@@ -1,5 +1,6 @@
 /* tree.c - see tree.h. */
 #include "tests/sim/standby/tree.h"
+#include "fs/snapshots/unsent.h"
 #include "sim/codec.h"
 #include "kv/proto/unscheduled.h"
 
@@ -130,6 +131,7 @@ struct walk {
     tree_read_fn *read;
     void *ctx;
     uint64_t tag, file, contents;
+    struct slice unsent; /* the volumes whose files a standby does not get */
     struct buf text;
 };
 
@@ -167,7 +169,8 @@ static bool describe(void *ctx, struct slice name, const struct fs_attr *a)
     if (fs_readlink(&w->tree, a->ino, &value) == 0) put_bytes(&w->text, value);
     if (S_ISREG(a->mode)) check(fs_read(&w->tree, a->ino, 0, UINT32_MAX, describe_piece, w) == (int64_t)a->size);
     put_u64(&w->text, w->contents);
-    if (S_ISDIR(a->mode)) check(fs_readdir(&w->tree, a->ino, (struct slice){0}, describe, w) == 1);
+    if (S_ISDIR(a->mode) && !fs__unsent_has(w->unsent, a->ino))
+        check(fs_readdir(&w->tree, a->ino, (struct slice){0}, describe, w) == 1);
     put_u8(&w->text, '/');
     return true;
 }
@@ -181,6 +184,7 @@ uint64_t tree_digest(const struct fs *fs, uint32_t snapshot, tree_read_fn *read,
     fs_view_open(&view, fs, &found, NULL);
     struct walk w = {
         .tree = {.map = view.map, .extended = true}, .read = read, .ctx = ctx, .tag = fs_snapshot_tag(snapshot)};
+    w.unsent = fs__unsent_list(fs->map, snapshot);
     check(fs_getattr(&w.tree, found.volume ? found.volume : FS_ROOT_INO, &root) == 0);
     describe(&w, slice_str(""), &root);
     uint64_t digest = hash64(0, w.text.p, w.text.n);

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "fs/data/discard.h"
+#include "fs/data/parity_mark.h"
 #include "fs/data/payload.h"
 
 static void on_live(void *arg, struct fs_loc loc, uint32_t len, int sign, bool marked)
@@ -16,8 +17,9 @@ static void on_live(void *arg, struct fs_loc loc, uint32_t len, int sign, bool m
     struct entry *e = &w->log[loc.index];
     assert_true(len > 0 && loc.off + (uint64_t)len <= e->n);
     for (uint32_t i = loc.off; i < loc.off + len; i++) {
-        assert_int_equal(e->live[i], sign < 0);
-        e->live[i] = sign > 0;
+        /* A range that gets the parity mark is counted with it before it is dropped without it. */
+        assert_true(sign < 0 ? e->live[i] : e->live[i] <= (marked && fs_is_marking(&w->fs)));
+        e->live[i] = (uint8_t)(e->live[i] + sign);
     }
     w->live_bytes += sign > 0 ? len : -(uint64_t)len;
 }
@@ -48,7 +50,7 @@ struct fs_loc world_log(struct world *w, struct slice data)
     uint32_t lead = (uint32_t)(w->entries % 7);
     struct entry e = {.n = data.n + lead + 3};
     e.bytes = xmalloc(e.n);
-    e.live = xcalloc(e.n, sizeof(bool));
+    e.live = xcalloc(e.n, sizeof *e.live);
     memset(e.bytes, 0xee, e.n);
     if (data.n) memcpy(e.bytes + lead, data.p, data.n);
     if (w->entries % 1024 == 0) w->log = xrealloc(w->log, (w->entries + 1024) * sizeof(*w->log));

@@ -15,7 +15,7 @@
 
 struct entry {
     uint8_t *bytes;
-    bool *live;
+    uint8_t *live;
     size_t n;
 };
 

@@ -10,6 +10,7 @@
 #include "kv/lock/table.h"
 #include "kv/proto/entry_sessions.h"
 #include "kv/proto/era.h"
+#include "kv/proto/protection.h"
 #include "kv/proto/quota.h"
 #include "kv/proto/unscheduled.h"
 #include "kv/service.h"
@@ -43,6 +44,20 @@ static void add_service(struct scene *s, struct kv_op *op)
     struct kv_op report = {.code = KV_SERVICE_REPORT, .ino = s->volume, .name = TEXT("db")};
     describe_machine(s, &report);
     scene_do(s, TOOL, report);
+}
+
+static void choose_settings(struct scene *s, struct kv_op *op)
+{
+    struct buf *data = scene_buffer();
+    fs_volume_settings_encode(&(struct fs_volume_settings){.volume.id = op->ino}, data);
+    op->data = buf_slice(data);
+}
+
+static void begin_survey(struct scene *s, struct kv_op *op)
+{
+    struct buf *data = scene_buffer();
+    fs_survey_encode(&(struct fs_survey){.root = s->work}, data);
+    op->data = buf_slice(data);
 }
 
 static void name_file(struct scene *s, struct kv_op *op) { op->data = scene_number(s->file); }
@@ -584,6 +599,10 @@ bool bounds_row(const struct scene *s, size_t number, struct row *out)
         {OP(VOLUME_SET, .ino = s->volume, .flags = KV_VOLUME_BYTES, .len = INT32_MAX)},
         {OP(VOLUME_EXCLUSIVE, .ino = s->volume, .flags = FS_VOLUME_EXCLUSIVE)},
         {OP(VOLUME_MARK, .ino = s->volume, .data = bytes)},
+        {OP(VOLUME_PROTECT, .ino = s->volume, .flags = FS_VOLUME_PARITY | FS_VOLUME_NO_STANDBY)},
+        {OP(VOLUME_ADOPT, .ino = work), .prepare = choose_settings},
+        {OP(VOLUME_SURVEY)},
+        {OP(VOLUME_SURVEY), TOOL, "of a tree", begin_survey, .works_in_steps = true},
         {OP(VOLUME_USE, .ino = s->volume)},
         {OP(VOLUME_DELETE, .ino = FS_ROOT_INO, .name = TEXT("spare")), .grows = {[VOLUMES] = VOLUME_LIMIT}},
         {OP(VOLUME_LIST), .grows = {[VOLUMES] = REPLY}},

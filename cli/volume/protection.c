@@ -1,0 +1,211 @@
+/* protection.c - see protection.h. */
+#include "cli/volume/protection.h"
+
+#include <inttypes.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "admin/client/reports/copies.h"
+#include "admin/client/reports/preview.h"
+#include "base/scoped.h"
+#include "kv/proto/protection.h"
+#include "kv/proto/volume_options.h"
+#include "util/text.h"
+
+enum { POLL_US = 10000, ATTEMPTS = 10 };
+
+static int call(const struct protection_request *r, const struct kv_op *op, struct buf *reply)
+{
+    return cli_call(&r->volumes->client, op, r->volumes->timeout_ms, NULL, reply);
+}
+
+/* Returns once no directory is being adopted, and with `marks` once no data is being marked either. */
+static int await_leader(const struct protection_request *r, bool marks, struct kv_protection_progress *out)
+{
+    for (;; usleep(POLL_US)) {
+        SCOPED_BUF reply = {0};
+        const int err = call(r, &(struct kv_op){.code = KV_VOLUME_SURVEY}, &reply);
+        if (err || !kv_protection_progress_decode(buf_slice(&reply), out)) return err ? err : QE_FRAME;
+        if (!out->adopting && !(marks && out->is_marking)) return 0;
+    }
+}
+
+/* ---- previews ---- */
+
+static void preview_parity(const struct protection_request *r, uint64_t bytes)
+{
+    struct admin j;
+    struct kv_copies_status status;
+    admin_open(&j, r->cluster, r->volumes->timeout_ms);
+    if (admin_find_leader(&j) == EXIT_OK && copies_of_cluster(&j.f, &status)) {
+        struct kv_parity *parity = &status.settings.parity;
+        if (!parity->on)
+            *parity = (struct kv_parity){.on = true, .volume_parities = preview_forecast(&j.f, NULL).volume_parities};
+        const struct forecast_change change = {.settings = &status.settings, .ages = true, .marked_bytes = bytes};
+        const struct forecast after = preview_forecast(&j.f, &change);
+        preview_print(&j, &change);
+        if (after.columns) preview_warn_of_parity(&after);
+    }
+    admin_close(&j);
+}
+
+static int preview_standby(const struct protection_request *r, uint64_t bytes, bool omits)
+{
+    SCOPED_BUF reply = {0};
+    SCOPED_BUF entries = {0};
+    struct kv_statfs space;
+    struct kv_volume entry;
+    int err = call(r, &(struct kv_op){.code = KV_STATFS}, &reply);
+    if (!err) err = kv_statfs_decode(buf_slice(&reply), &space);
+    if (!err) err = volumes_fetch(r->volumes, &entries);
+    if (err) return err;
+    uint64_t sent = space.used.bytes;
+    for (struct reader in = reader_of(buf_slice(&entries)); kv_volume_next(&in, &entry);)
+        if (entry.volume.no_standby || entry.volume.no_snapshots) sent = plan_minus(sent, entry.volume.used.bytes);
+    printf("files for standbys: %s before, and %s after the next snapshot\n", sized(sent).text,
+           sized(omits ? plan_minus(sent, bytes) : sent + bytes).text);
+    if (omits) puts("A standby's older snapshots keep the volume's files until they are deleted.");
+    return 0;
+}
+
+static int preview(const struct protection_request *r, const struct fs_volume *has, const struct fs_volume *wants)
+{
+    if (r->gives_parity) preview_parity(r, has->parity ? 0 : has->used.bytes);
+    if (has->no_standby == wants->no_standby) return 0;
+    return preview_standby(r, has->no_snapshots ? 0 : has->used.bytes, wants->no_standby);
+}
+
+/* ---- parity ---- */
+
+static int await_marks(const struct protection_request *r)
+{
+    struct kv_protection_progress progress;
+    const int err = await_leader(r, true, &progress);
+    if (!err && progress.left_bytes) notice("note: " PREVIEW_UNMARKED, sized(progress.left_bytes).text);
+    return err;
+}
+
+int protection_set(const struct protection_request *r, const struct fs_volume_settings *has,
+                   const struct fs_volume_settings *wants)
+{
+    SCOPED_BUF entry = {0};
+    struct kv_volume found = {0};
+    int err = volumes_fetch_one(r->volumes, r->path, &entry, &found);
+    if (!err) err = preview(r, &found.volume, &wants->volume);
+    if (err || r->dry_run) return err;
+    err = volumes_configure(r->volumes, has, wants);
+    if (err || !r->gives_parity) return err;
+    const struct kv_op op = kv_op_volume_protect(has->volume.id, FS_VOLUME_PARITY, 0);
+    volumes_offer_parity(r->volumes);
+    err = call(r, &op, NULL);
+    return err ? err : await_marks(r);
+}
+
+/* ---- adoption ---- */
+
+static int refuse_obstacle(const struct protection_request *r, const struct fs_survey *survey, struct slice key)
+{
+    if (survey->culprit == survey->root)
+        return volumes_settings(r->volumes, survey->root, &(struct fs_volume_settings){0}) ? -EXDEV : -EEXIST;
+    const struct text_shown shown = text_show(key.n ? key : slice_str("..."));
+    if (survey->obstacle == FS_INNER_VOLUME)
+        buf_printf(r->why, "it contains the volume /%s, and volumes do not nest; move that out of it first",
+                   shown.text);
+    else
+        buf_printf(
+            r->why,
+            "the file /%s has hard links both inside and outside the directory, and no link can cross the border "
+            "of a volume; `find MOUNTPOINT -inum %" PRIu64 "` lists them, so that you can replace some by copies",
+            shown.text, survey->culprit);
+    return -EPERM;
+}
+
+static int survey_once(const struct protection_request *r, struct fs_survey *survey)
+{
+    while (!survey->has_ended) {
+        SCOPED_BUF request = {0};
+        SCOPED_BUF reply = {0};
+        fs_survey_encode(survey, &request);
+        const int err = call(r, &(struct kv_op){.code = KV_VOLUME_SURVEY, .data = buf_slice(&request)}, &reply);
+        struct reader in = reader_of(buf_slice(&reply));
+        if (err || !fs_survey_decode(&in, survey)) return err ? err : QE_FRAME;
+        if (survey->obstacle) return refuse_obstacle(r, survey, get_bytes(&in, reader_left(&in)));
+    }
+    return 0;
+}
+
+/* Programs may remove the directory in which a survey stands. */
+static int survey_tree(const struct protection_request *r, const struct fs_volume *wants, struct fs_amount *used)
+{
+    struct fs_survey survey;
+    int err = -ESTALE;
+    for (unsigned i = 0; i < ATTEMPTS && err == -ESTALE; i++) {
+        survey = (struct fs_survey){.root = wants->id};
+        err = survey_once(r, &survey);
+    }
+    *used = survey.used;
+    const struct fs_amount limit = wants->limit;
+    if (err || ((!limit.bytes || used->bytes <= limit.bytes) && (!limit.files || used->files <= limit.files)))
+        return err;
+    buf_printf(r->why, "it has %s in %s, which exceeds the limit; give a higher --size or --files",
+               sized(used->bytes).text, counted(used->files, "file or directory", "files and directories").text);
+    return -EDQUOT;
+}
+
+/* Fails with -EAGAIN if another adoption came first, or if this one has met an obstacle that the survey did not see. */
+static int try_adoption(const struct protection_request *r, const struct fs_volume_settings *wants)
+{
+    SCOPED_BUF settings = {0};
+    struct fs_volume_settings has;
+    struct kv_protection_progress progress;
+    fs_volume_settings_encode(wants, &settings);
+    if (wants->volume.parity) volumes_offer_parity(r->volumes);
+    int err =
+        call(r, &(struct kv_op){.code = KV_VOLUME_ADOPT, .ino = wants->volume.id, .data = buf_slice(&settings)}, NULL);
+    if (!err || err == -EALREADY || err == -EBUSY) err = await_leader(r, false, &progress);
+    if (!err) err = volumes_settings(r->volumes, wants->volume.id, &has);
+    if (err) return err == -ENODEV ? -EAGAIN : err;
+    return kv_options_difference(&has, wants, kv_options_given(wants)) == KV_OPTION_NONE ? 0 : -EEXIST;
+}
+
+static int adopt(const struct protection_request *r, const struct fs_volume_settings *wants)
+{
+    struct fs_volume plain = {0};
+    struct kv_protection_progress progress;
+    SCOPED_BUF reply = {0};
+    int err = call(r, &(struct kv_op){.code = KV_VOLUME_SURVEY}, &reply);
+    if (!err && !kv_protection_progress_decode(buf_slice(&reply), &progress)) err = QE_FRAME;
+    if (err) return err;
+    if (progress.adopting == wants->volume.id && !r->dry_run) return try_adoption(r, wants);
+    err = survey_tree(r, &wants->volume, &plain.used);
+    if (!err && wants->volume.no_snapshots) {
+        buf_printf(r->why, "only a new or empty directory can get --no-snapshots; use --no-scheduled-snapshots and "
+                           "--no-standby instead");
+        err = -ENOTEMPTY;
+    }
+    if (err) return err;
+    printf("%s has %s in %s, which stay where they are and take no further space\n", text_show(slice_str(r->path)).text,
+           sized(plain.used.bytes).text, counted(plain.used.files, "file or directory", "files and directories").text);
+    err = preview(r, &plain, &wants->volume);
+    if (err || r->dry_run) return err;
+    fflush(stdout);
+    for (unsigned i = 0; i < ATTEMPTS && !err && (err = try_adoption(r, wants)) == -EAGAIN; i++)
+        err = i + 1 < ATTEMPTS ? survey_tree(r, &wants->volume, &plain.used) : err;
+    return err;
+}
+
+int protection_create(const struct protection_request *r, const struct fs_volume_settings *wants)
+{
+    struct fs_volume_settings in_place = *wants;
+    struct fs_attr found;
+    int err = volumes_find(r->volumes, r->path, &found);
+    if (err || !S_ISDIR(found.mode) || (!found.size && !r->dry_run)) {
+        if (!r->dry_run) return volumes_create(r->volumes, r->path, wants);
+        if (err == -ENOENT) printf("%s is new, and has no files\n", text_show(slice_str(r->path)).text);
+        return err == -ENOENT ? 0 : err ? err : -ENOTDIR;
+    }
+    in_place.volume.id = found.ino;
+    in_place.volume.no_snapshots &= found.size != 0;
+    err = adopt(r, &in_place);
+    return err || r->dry_run || !wants->volume.parity ? err : await_marks(r);
+}
