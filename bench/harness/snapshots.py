@@ -2,7 +2,8 @@
 
 - `create` takes snapshots of a small and a large volume in both clusters. No figure should grow.
 - `writes` works outside the scheduled volumes. The crowded cluster should keep 0.9 of the other's speed, between the
-  runs of its schedules and while they run all the time."""
+  runs of its schedules and while they run all the time.
+- `adopt` makes directories with files volumes. The time should be linear in the files, and a small part of `cp -a`."""
 import argparse
 import contextlib
 import json
@@ -16,7 +17,7 @@ from .quorumfs import Quorumfs
 from .report import markdown
 from .system import Settings, run
 
-ROWS = ["create", "writes"]
+ROWS = ["create", "writes", "adopt"]
 VOLUMES, LARGE_FILES, WRITTEN_FILES = 1000, 20000, 100
 PERIOD_SECONDS = 10
 VOUCH_SECONDS = 1.2     # The reply to a change of the snapshots waits until no mount relies on their old list.
@@ -78,6 +79,24 @@ def create(clusters: dict[str, Quorumfs], files: int, rounds: int) -> str:
                        for (name, volume), each in costs.items())])
 
 
+def adopt(system: Quorumfs, files: int) -> str:
+    rows = [["A directory becomes a volume", "Files", "Milliseconds", "Processor ms", "Commits"]]
+
+    def add(title: str, size: int, work: Callable[[], object]) -> None:
+        rows.append([title, f"{size:,}", *(f"{value:.0f}" for value in cost(system, work))])
+
+    small = max(2, files // 10)
+    for size in small, 10 * small:
+        write_archive(system.root / "files.tar", tree(size))
+        system.administer("restore", "-q", "--to", f"/plain{size}", system.root / "files.tar")
+        add("`volume create --parity`", size,
+            lambda: system.administer("volume", "create", f"/plain{size}", "--parity"))
+    system.administer("volume", "create", "/copy")
+    add("`cp -a` into a new volume", small,
+        lambda: run("cp", "-a", system.point / f"plain{small}", system.point / "copy"))
+    return markdown(rows)
+
+
 def rewrite(directory: Path, files: int) -> None:
     directory.mkdir(exist_ok=True)
     for n in range(files):
@@ -104,7 +123,8 @@ def measure(args: argparse.Namespace, root: Path, settings: Settings) -> Iterato
             stack.enter_context(system.running())
             system.mount(system.point)
             rewrite(system.point / "other", files)
-        schedule_volumes(crowded, volumes, daily=7)
+        if {"create", "writes"} & set(args.rows):
+            schedule_volumes(crowded, volumes, daily=7)
         if "create" in args.rows:
             yield create(clusters, max(20, int(LARGE_FILES * args.scale)), rounds)
         if "writes" in args.rows:
@@ -113,3 +133,5 @@ def measure(args: argparse.Namespace, root: Path, settings: Settings) -> Iterato
             schedule_volumes(crowded, volumes, every_seconds=PERIOD_SECONDS, keep=1)
             time.sleep(PERIOD_SECONDS * min(1, args.scale))
             yield markdown([*rows, writes(clusters, f"`--every {PERIOD_SECONDS}s --keep 1`", files, 4 * rounds)])
+        if "adopt" in args.rows:
+            yield adopt(next(iter(clusters.values())), int(LARGE_FILES * args.scale))
