@@ -147,6 +147,10 @@ static const char *const examples[] = {
     "service add db postgresql --mountpoint /var/lib/postgresql",
     /* Give that service an address that moves with it. */
     "service add db postgresql --address 192.0.2.50/24",
+    /* Let a further machine run it. */
+    "service add db",
+    /* Move all services off the machine host2. */
+    "service drain host2",
     /* See where each service runs. */
     "service list",
     /* Move it to the machine host2. */

@@ -14,9 +14,9 @@
 enum { DEFAULT_WAIT_MS = 10 * 60 * 1000, NAME_BYTES_MAX = 200 };
 
 struct service_args {
-    struct tie_request tie;
+    struct service_request tie;
     const char *host;
-    bool force, json, cleans_up, covers;
+    bool force, json, cleans_up, covers, binds, undoes;
 };
 
 static const char *take_address(void *addresses, const char *value)
@@ -25,42 +25,59 @@ static const char *take_address(void *addresses, const char *value)
     return is_valid ? NULL : "one of at most 8 addresses of hosts, such as 192.0.2.50/24 or 2001:db8::50/64";
 }
 
+static const char *take_directory(void *list, const char *value)
+{
+    if (value[0]) unit_list_add(list, value);
+    return value[0] ? NULL : "a directory";
+}
+
 #define FIELD(member) OPTION_FIELD(struct service_args, member)
 
 static const struct option_row options[] = {
-    {"--mountpoint DIR", OPTION_PATH, FIELD(tie.point), "where the units keep their data (default: /srv/NAME)",
+    {"--mountpoint DIR", OPTION_CALL, FIELD(tie.points),
+     "where the units keep their data (default: /srv/NAME); it can be repeated", .call = take_directory,
      .verbs = "add"},
+    {"--local DIR", OPTION_CALL, FIELD(tie.locals), "a directory in /var/lib that need not move; it can be repeated",
+     .call = take_directory, .verbs = "add"},
     {"--volume PATH", OPTION_PATH, FIELD(tie.volume), "the volume in the cluster (default: /NAME)", .verbs = "add"},
     {"-o, --options OPTIONS", OPTION_TEXT, FIELD(tie.options), "mount options, such as writeback", .verbs = "add",
      .once = true},
     {"--address CIDR", OPTION_CALL, FIELD(tie.addresses),
      "an IP address that moves with the service; it can be repeated", .call = take_address, .verbs = "add"},
+    {"--check COMMAND", OPTION_TEXT, FIELD(tie.check),
+     "move the service if this shell command fails three times in a row", .verbs = "add", .once = true},
+    {"--replace", OPTION_ON, FIELD(tie.replaces), "describe the service as this command and this machine have it",
+     .verbs = "add"},
+    {"--undo", OPTION_ON, FIELD(undoes), "let the machine take services again", .verbs = "drain"},
     {"--to HOST", OPTION_PATH, FIELD(host), "the machine that is to run the service (default: any that waits)",
      .verbs = "move"},
     {"--wait TIME", OPTION_TIME, FIELD(tie.wait_ms), "how long the units may take to start or stop (default: 10m)",
-     .verbs = "add start stop move"},
+     .verbs = "add start stop move drain"},
     {"--json", OPTION_ON, FIELD(json), "print JSON", .verbs = "list"},
     {"--force", OPTION_ON, FIELD(force),
      "unmount even if programs use the mount; it loses its unsaved changes and kept pages", .verbs = "suspend"},
     {"--clean-up", OPTION_ON, FIELD(cleans_up), "kill what a crashed contender has left running", .verbs = "contend"},
     {"--cover", OPTION_ON, FIELD(covers), "only protect the mount point against writes", .verbs = "contend"},
+    {"--bind", OPTION_ON, FIELD(binds), "only write the drop-ins of all tied units to the directory NAME",
+     .verbs = "contend"},
     {"--timeout TIME", OPTION_TIME, FIELD(tie.timeout_ms), "how long to wait for the cluster (default 30s)", .min = 1,
-     .verbs = "add list start stop move"},
-    OPTION_CLUSTER_ROWS(FIELD(tie.cluster), .verbs = "add list start stop move"),
+     .verbs = "add list start stop move drain"},
+    OPTION_CLUSTER_ROWS(FIELD(tie.cluster), .verbs = "add list start stop move drain"),
     OPTION_IDENTITY,
     {0},
 };
 
-enum verb { ADD, REMOVE, START, STOP, MOVE, CONTEND, LIST, SUSPEND, RESUME };
+enum verb { ADD, REMOVE, START, STOP, MOVE, DRAIN, CONTEND, LIST, SUSPEND, RESUME };
 
 static const struct command_line command_line = {
     .name = "service",
-    .usage = "usage: quorumfs service add NAME UNIT... [OPTIONS]\n"
+    .usage = "usage: quorumfs service add NAME [UNIT...] [OPTIONS]\n"
              "       quorumfs service remove NAME\n"
              "       quorumfs service list [--json]\n"
              "       quorumfs service start NAME\n"
              "       quorumfs service stop NAME\n"
              "       quorumfs service move NAME [--to HOST]\n"
+             "       quorumfs service drain HOST [--undo]\n"
              "       quorumfs service suspend [--force]\n"
              "       quorumfs service resume\n"
              "       quorumfs service contend NAME\n"
@@ -71,14 +88,16 @@ static const struct command_line command_line = {
              "  start     let a stopped or failed service run again\n"
              "  stop      stop it on all machines, and free its volume\n"
              "  move      hand it to another machine\n"
+             "  drain     move all services off a machine, and keep them from it\n"
              "  suspend   unmount, stop the node, and keep both from starting at boot\n"
              "  resume    undo that, and restore missing settings\n"
              "  contend   the program of the unit quorumfs-volume@NAME\n"
              "\n"
-             "list, start, stop and move work on any machine. A suspended machine stays a\n"
-             "member. Removing the package suspends it, and installing it again resumes it.\n",
+             "A further machine needs only `add NAME`. list, start, stop, move and drain work\n"
+             "on any machine. A suspended machine stays a member. Removing the package\n"
+             "suspends it, and installing it again resumes it.\n",
     .options = options,
-    .verbs = "add remove start stop move contend list suspend resume",
+    .verbs = "add remove start stop move drain contend list suspend resume",
     .operands = OPERANDS_ANY,
 };
 
@@ -100,6 +119,7 @@ static int run_order(const struct service_args *args, enum verb verb, const char
     if (verb == START) code = orders_start(&orders, name);
     if (verb == STOP) code = orders_stop(&orders, name);
     if (verb == MOVE) code = orders_move(&orders, name, args->host);
+    if (verb == DRAIN) code = orders_drain(&orders, name, args->undoes);
     orders_close(&orders);
     return code;
 }
@@ -113,29 +133,46 @@ static int check_mount_options(const char *given)
     return code ? code : mount_config_finish(&config);
 }
 
+static int run_add(struct service_args *args, const struct parsed_line *parsed)
+{
+    struct service_request *r = &args->tie;
+    if (r->options && check_mount_options(r->options)) return EXIT_USAGE;
+    const char *const texts[] = {r->check, r->options, r->volume};
+    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
+        for (const char *at = texts[i]; at && *at; at++)
+            if ((uint8_t)*at < ' ')
+                return usage_error("service", "an option must be one line without control characters");
+    r->name = parsed->operands[0];
+    r->units = (struct unit_list){parsed->operands + 1, (size_t)parsed->count - 1};
+    return tie_add(r);
+}
+
+static int run_verb(struct service_args *args, const struct parsed_line *parsed)
+{
+    const enum verb verb = parsed->verb;
+    const char *name = parsed->count ? parsed->operands[0] : "";
+    if (verb >= LIST && parsed->count) return usage_error("service", "%s takes no argument", parsed->verb_name);
+    if (verb < LIST && !name[0])
+        return usage_error("service", "%s needs a %s", parsed->verb_name, verb == DRAIN ? "HOST" : "NAME");
+    if (verb != ADD && parsed->count > 1) return options_refuse_operand(parsed, 1);
+    if (verb == SUSPEND) return setup_suspend(args->force);
+    if (verb == RESUME) return setup_resume();
+    if (args->covers) return tie_cover(name);
+    if (args->binds) return roles_generate(name);
+    if (verb == CONTEND) return args->cleans_up ? service_clean_up(name) : service_contend(name);
+    if (verb != ADD && verb != REMOVE) return run_order(args, verb, name);
+    if (!is_instance(name))
+        return usage_error("service", "NAME may have only letters, digits and the characters _.:-, such as db");
+    return verb == REMOVE ? tie_remove(name) : run_add(args, parsed);
+}
+
 int cmd_service(int argc, char **argv)
 {
     struct service_args args = {.tie = {.timeout_ms = SERVICE_CALL_MS, .wait_ms = DEFAULT_WAIT_MS}};
     struct parsed_line parsed;
-    const int code = options_parse(&command_line, argc, argv, &args, &parsed);
-    if (code) return code;
-    const enum verb verb = parsed.verb;
-    const char *name = parsed.count ? parsed.operands[0] : "";
-    if (verb >= LIST && parsed.count) return usage_error("service", "%s takes no argument", parsed.verb_name);
-    if (verb < LIST && !name[0]) return usage_error("service", "%s needs a NAME", parsed.verb_name);
-    if (verb != ADD && parsed.count > 1) return options_refuse_operand(&parsed, 1);
-    if (verb == SUSPEND) return setup_suspend(args.force);
-    if (verb == RESUME) return setup_resume();
-    if (args.covers) return tie_cover(name);
-    if (verb == CONTEND) return args.cleans_up ? service_clean_up(name) : service_contend(name);
-    if (verb != ADD && verb != REMOVE) return run_order(&args, verb, name);
-    if (!is_instance(name))
-        return usage_error("service", "NAME may have only letters, digits and the characters _.:-, such as db");
-    if (verb == REMOVE) return tie_remove(name);
-    if (parsed.count < 2) return usage_error("service", "add needs at least one UNIT after the NAME");
-    if (args.tie.options && check_mount_options(args.tie.options)) return EXIT_USAGE;
-    args.tie.name = name;
-    args.tie.units = parsed.operands + 1;
-    args.tie.unit_count = (size_t)parsed.count - 1;
-    return tie_add(&args.tie);
+    int code = options_parse(&command_line, argc, argv, &args, &parsed);
+    if (!code) code = run_verb(&args, &parsed);
+    unit_list_free(&args.tie.points);
+    unit_list_free(&args.tie.locals);
+    return code;
 }

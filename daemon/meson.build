@@ -20,6 +20,7 @@ daemon_sources = files(
   'process.c',
   'service/contend.c',
   'service/jobs.c',
+  'service/watch.c',
   'standby_service.c',
   'succession.c',
   'upgrade.c',

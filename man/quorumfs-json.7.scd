@@ -173,13 +173,15 @@ The other fields serve to diagnose the mount itself.
 
 ## service list
 
-An array with the *name*, *volume*, *state*, *should\_run*, *host*, *holder* and *machines* of each service. The state
+An array with the *name*, *volume*, *state*, *should\_run*, *host*, *holder*, *machines* and *description* of each
+service. The description is an array of lines. The state
 is *running*, *starting*, *stopping*, *stopped*, *down*, *standby* or *held*. The last means that the volume is held
 by an exclusive mount that is not part of the service.
 
 Each machine has *host*, *state* and *last\_reason*. Its state is *waiting*, *starting*, *running*, *stopping*,
 *paused* if one of its units was stopped, *failed* if it has given up, *silent* if it may be frozen, *adding* if
-*service add* has not finished there, or *absent*.
+*service add* has not finished there, *drained*, *unfit* or *absent*. The field *drained* is a boolean. The texts
+*difference* and *fault* say why it is unfit or does not answer, and *failed\_unit* names a job that has failed.
 
 ## locks
 

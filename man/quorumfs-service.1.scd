@@ -15,23 +15,27 @@ quorumfs-service - control the services of a machine and of its volumes
 ## service
 
 A service is a set of systemd units that run on whichever machine has their volume. SERVICES.md explains it. *list*,
-*start*, *stop* and *move* work on any machine, and _NAME_ may then also be the path of the volume.
+*start*, *stop*, *move* and *drain* work on any machine, and _NAME_ may then also be the path of the volume.
 
-*service add* _NAME_ _UNIT_...
-	Let this machine run the units, and all units that are part of them, whenever it has the volume. The command stops
-	the units, and from then on they start only while this machine has the volume.
+*service add* _NAME_ [_UNIT_...]
+	Let this machine run the units, with their parts and the jobs that they trigger, whenever it has the volume. The
+	command stops the units, and from then on they start only while this machine has the volume.
 
-	A missing volume is created. If the volume is empty and has no service yet, the files in the mount point are copied
-	into it. The command returns when the service runs on some machine. If *service stop* has stopped the service, the
-	command does not wait for that. You can repeat it, and an omitted option then keeps its value.
+	A missing volume is created. If the volume is empty and has no service yet, the files in the mount points are copied
+	into it. The command returns when the service runs on some machine, unless *service stop* has stopped it.
 
-	The command refuses a _NAME_ that belongs to another volume, and a volume whose service has another name. Name a
-	socket or timer together with the unit that it starts. If a socket has Accept=yes, its template must be PartOf= the
-	socket.
+	Whatever you omit comes from the service's description, so a further machine needs only _NAME_. On a machine that
+	already has the service, other options or further units change the description. On a new one, they are refused.
+
+	The command refuses a _NAME_ that belongs to another volume, and a volume whose service has another name. If a
+	socket has Accept=yes, its template must be PartOf= the socket.
 
 *--mountpoint* _DIR_
-	Where the units keep their data. The default is /srv/_NAME_. The option is required if a unit names a directory
-	in /var/lib. It must not overlap the mount point of another service.
+	Where the units keep their data. The default is /srv/_NAME_. It can be repeated, and must not overlap another
+	mount point of any service.
+
+*--local* _DIR_
+	A directory in /var/lib that the units use, and that need not move. It can be repeated.
 
 *--volume* _PATH_
 	The volume, or a directory in it. The default is /_NAME_.
@@ -42,12 +46,20 @@ A service is a set of systemd units that run on whichever machine has their volu
 *--address* _CIDR_
 	An IPv4 or IPv6 address that moves with the service, such as 192.0.2.50/24. It can be given up to eight times.
 
+*--check* _COMMAND_
+	A shell command that fails if the service hangs. The service moves after three failures in a row. The option applies
+	only to this machine, and an empty command removes the check.
+
+*--replace*
+	Replace the description by what this machine would run. The units and mount points that you give replace the former
+	ones.
+
 *service remove* _NAME_
 	Undo *add* on this machine. If it runs the service, that moves away. The volume stays, and the units stay disabled.
 
 *service list* [*--json*]
-	Show the state of each service and of its machines, and why each machine last gave up. *quorumfs-json*(7) describes
-	the states.
+	Show the state and the description of each service, and the state of its machines. *quorumfs-json*(7) describes the
+	states.
 
 *service stop* _NAME_
 	Stop the service until *service start*, also through reboots. The command returns when the units can no longer be
@@ -60,14 +72,19 @@ A service is a set of systemd units that run on whichever machine has their volu
 	Stop the service cleanly, and wait until it runs on another machine. If that machine cannot start it, another
 	does, and the command fails with the cause.
 
+*service drain* _HOST_ [*--undo*]
+	Move all services off that machine, and keep them from it until *--undo*, also through reboots. The command changes
+	nothing if no other machine could take one of them.
+
 *--wait* _TIME_
-	How long *add*, *start*, *stop* and *move* wait for the units. The default is 10m. If the time runs out, the cluster
+	How long a command waits for the units. The default is 10m. If the time runs out, the cluster
 	still carries out the request.
 
-*service contend* _NAME_ [*--clean-up* | *--cover*]
+*service contend* _NAME_ [*--clean-up* | *--cover* | *--bind*]
 	The program of quorumfs-volume@_NAME_.service. On SIGHUP, it replaces itself with the installed program, and its
 	service keeps running. With *--clean-up*, it kills what a crashed contender has left. With *--cover*, it only
-	protects the mount point against writes, which quorumfs-cover@_NAME_.service does early in each boot.
+	protects the mount point against writes, which quorumfs-cover@_NAME_.service does early in each boot. With *--bind*,
+	it writes the drop-ins of all tied units to the directory _NAME_, for systemd's generator.
 
 *service suspend* [*--force*]
 	Unmount, stop the node, and keep both from starting at boot. The machine stays a member.
@@ -91,6 +108,18 @@ Give that service an address that moves with it:
 
 ```
 quorumfs service add db postgresql --address 192.0.2.50/24
+```
+
+Let a further machine run it:
+
+```
+quorumfs service add db
+```
+
+Move all services off the machine host2:
+
+```
+quorumfs service drain host2
 ```
 
 See where each service runs:

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <libgen.h>
 #include <linux/fs.h>
 #include <stdio.h>
@@ -14,6 +15,7 @@
 #include <unistd.h>
 
 #include "base/format.h"
+#include "base/scoped.h"
 #include "util/file.h"
 #include "util/listing.h"
 #include "util/mounts.h"
@@ -158,6 +160,27 @@ int bare_point_cover(const char *point)
         str_printf("nr_inodes=1,size=4k,mode=%o,uid=%u,gid=%u", st.st_mode & ALLPERMS, st.st_uid, st.st_gid);
     const int err = mount(COVER_SOURCE, point, "tmpfs", MS_NOSUID | MS_NODEV | MS_NOEXEC, options) == 0 ? 0 : -errno;
     free(options);
+    return err;
+}
+
+/* The scripts of MariaDB demand free space, and replace an empty file debian-VERSION.flag. The cover therefore has an
+ * inode for each such file that it hides. */
+int bare_point_cover_for_packages(const char *point)
+{
+    const enum bare_point_top top = bare_point_top(point);
+    if (top == TOP_QUORUMFS) return 0;
+    const int hidden = top == TOP_COVER ? open_local(point) : open(point, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    LISTING_AT(files, hidden, ".", 0);
+    if (hidden >= 0) close(hidden);
+    const int err = bare_point_cover(point);
+    const unsigned long flags = MS_REMOUNT | MS_NOSUID | MS_NODEV | MS_NOEXEC;
+    if (!err) mount(NULL, point, NULL, flags, "size=1g");
+    for (unsigned inodes = 1; !err && listing_next(&files);) {
+        if (fnmatch("debian-*.flag", files.name, 0) != 0) continue;
+        SCOPED_TEXT options = str_printf("nr_inodes=%u", ++inodes), path = str_printf("%s/%s", point, files.name);
+        mount(NULL, point, NULL, flags, options);
+        mknod(path, S_IFREG, 0);
+    }
     return err;
 }
 

@@ -33,6 +33,8 @@ enum bare_point_top { TOP_OTHER, TOP_COVER, TOP_QUORUMFS };
 enum bare_point_top bare_point_top(const char *point);
 /* It does nothing if a cover or a quorumfs is on top. */
 int bare_point_cover(const char *point);
+/* The same, but the scripts of Debian's packages succeed on this cover. It also changes one that is on top. */
+int bare_point_cover_for_packages(const char *point);
 /* Removes the cover if it is on top. */
 void bare_point_uncover(const char *point);
 

@@ -9,7 +9,7 @@
 #include "admin/monitor/health.h"
 #include "admin/monitor/placement.h"
 #include "admin/monitor/report.h"
-#include "kv/service.h"
+#include "kv/proto/service.h"
 
 #define US_PER_S 1e6
 

@@ -2,7 +2,6 @@
 #include "admin/service/addresses.h"
 
 #include <arpa/inet.h>
-#include <ifaddrs.h>
 #include <limits.h>
 #include <linux/rtnetlink.h>
 #include <net/if.h>
@@ -12,14 +11,16 @@
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/ioctl.h>
 #include <unistd.h>
 
 #include "base/format.h"
+#include "base/scoped.h"
 #include "util/now.h"
 
-enum { PROBES = 3, PROBE_MS = 200, NEIGHBOR_HOPS = 255, SOLICITED_BYTES = 3, DECIMAL = 10 };
+enum { PROBES = 3, PROBE_MS = 200, NEIGHBOR_HOPS = 255, SOLICITED_BYTES = 3, DECIMAL = 10, DUMP_BYTES = 32768 };
 
-/* ---- parsing and placing ---- */
+/* ---- parsing ---- */
 
 static bool bit_of(const uint8_t *bytes, unsigned bit)
 {
@@ -63,42 +64,66 @@ bool moving_addresses_parse(struct moving_addresses *list, const char *words)
     return true;
 }
 
-static unsigned common_bits(const struct moving_address *a, const struct sockaddr *other)
+/* ---- the kernel's table ---- */
+
+static unsigned common_bits(const struct moving_address *a, const uint8_t *other)
 {
-    const uint8_t *bytes = a->family == AF_INET ? (const uint8_t *)&((const struct sockaddr_in *)other)->sin_addr
-                                                : ((const struct sockaddr_in6 *)other)->sin6_addr.s6_addr;
     unsigned bits = 0;
-    while (bits < a->length * CHAR_BIT && bit_of(a->bytes, bits) == bit_of(bytes, bits)) bits++;
+    while (bits < a->length * CHAR_BIT && bit_of(a->bytes, bits) == bit_of(other, bits)) bits++;
     return bits;
+}
+
+static void take_link(struct moving_address *a, int fd, unsigned index)
+{
+    struct ifreq request = {.ifr_ifindex = (int)index};
+    if (ioctl(fd, SIOCGIFNAME, &request) != 0 || ioctl(fd, SIOCGIFFLAGS, &request) != 0) return;
+    if ((request.ifr_flags & (IFF_RUNNING | IFF_NOARP)) != IFF_RUNNING) return;
+    if (ioctl(fd, SIOCGIFHWADDR, &request) != 0 || request.ifr_hwaddr.sa_family != ARPHRD_ETHER) return;
+    a->interface = index;
+    memcpy(a->hardware, request.ifr_hwaddr.sa_data, sizeof a->hardware);
+}
+
+/* The address of another service is none of the machine's, and its flags show that. */
+static void review_address(struct moving_address *a, int fd, const struct nlmsghdr *message)
+{
+    const struct ifaddrmsg *body = NLMSG_DATA(message);
+    const uint32_t moving = IFA_F_DEPRECATED | IFA_F_NOPREFIXROUTE;
+    const uint8_t *bytes = NULL;
+    uint32_t flags = 0;
+    unsigned left = (unsigned)IFA_PAYLOAD(message);
+    for (const struct rtattr *at = IFA_RTA(body); RTA_OK(at, left); at = RTA_NEXT(at, left)) {
+        if (at->rta_type == IFA_LOCAL || (at->rta_type == IFA_ADDRESS && !bytes)) bytes = RTA_DATA(at);
+        if (at->rta_type == IFA_FLAGS) memcpy(&flags, RTA_DATA(at), sizeof flags);
+    }
+    const unsigned bits = bytes && body->ifa_family == a->family ? common_bits(a, bytes) : 0;
+    if (bits == a->length * CHAR_BIT)
+        a->assigned = body->ifa_index;
+    else if (!a->interface && bits >= a->prefix && (flags & moving) != moving)
+        take_link(a, fd, body->ifa_index);
 }
 
 bool moving_address_place(struct moving_address *a)
 {
-    struct ifaddrs *all = NULL;
-    unsigned index = 0;
-    a->interface = 0;
-    a->is_assigned = false;
-    if (getifaddrs(&all) != 0) return false;
-    for (const struct ifaddrs *i = all; i; i = i->ifa_next) {
-        const unsigned bits = i->ifa_addr && i->ifa_addr->sa_family == a->family ? common_bits(a, i->ifa_addr) : 0;
-        if (bits == a->length * CHAR_BIT)
-            a->is_assigned = true;
-        else if (!index && bits >= a->prefix && !(i->ifa_flags & IFF_NOARP))
-            index = if_nametoindex(i->ifa_name);
+    const struct {
+        struct nlmsghdr header;
+        struct ifaddrmsg body;
+    } request = {{sizeof request, RTM_GETADDR, NLM_F_REQUEST | NLM_F_DUMP, 0, 0}, {.ifa_family = (uint8_t)a->family}};
+    struct nlmsghdr reply[DUMP_BYTES / sizeof(struct nlmsghdr)];
+    const int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_ROUTE);
+    a->interface = a->assigned = 0;
+    if (fd < 0) return false;
+    for (bool has_more = send(fd, &request, sizeof request, 0) > 0; has_more;) {
+        const ssize_t length = recv(fd, reply, sizeof reply, 0);
+        unsigned left = length > 0 ? (unsigned)length : 0;
+        has_more = left;
+        for (const struct nlmsghdr *at = reply; has_more && NLMSG_OK(at, left); at = NLMSG_NEXT(at, left)) {
+            has_more = at->nlmsg_type == RTM_NEWADDR;
+            if (has_more) review_address(a, fd, at);
+        }
     }
-    for (const struct ifaddrs *i = all; i; i = i->ifa_next) {
-        const struct sockaddr_ll *link = (const struct sockaddr_ll *)i->ifa_addr;
-        if (!link || link->sll_family != AF_PACKET || link->sll_ifindex != (int)index ||
-            link->sll_hatype != ARPHRD_ETHER)
-            continue;
-        a->interface = index;
-        memcpy(a->hardware, link->sll_addr, sizeof a->hardware);
-    }
-    freeifaddrs(all);
+    close(fd);
     return a->interface != 0;
 }
-
-/* ---- the kernel's table ---- */
 
 static void put_attribute(struct buf *message, unsigned short type, const void *value, size_t length)
 {
@@ -109,11 +134,11 @@ static void put_attribute(struct buf *message, unsigned short type, const void *
 }
 
 /* An address that is never preferred is not chosen as the source of this machine's own connections. */
-int moving_address_hold(const struct moving_address *a, unsigned seconds)
+static int change_address(const struct moving_address *a, unsigned interface, unsigned prefix, unsigned seconds)
 {
     const uint32_t flags = IFA_F_NODAD | IFA_F_NOPREFIXROUTE;
     const struct ifaddrmsg body = {
-        .ifa_family = (uint8_t)a->family, .ifa_prefixlen = a->prefix, .ifa_index = a->interface};
+        .ifa_family = (uint8_t)a->family, .ifa_prefixlen = (uint8_t)prefix, .ifa_index = interface};
     const struct nlmsghdr header = {.nlmsg_type = seconds ? RTM_NEWADDR : RTM_DELADDR,
                                     .nlmsg_flags =
                                         NLM_F_REQUEST | NLM_F_ACK | (seconds ? NLM_F_CREATE | NLM_F_REPLACE : 0)};
@@ -121,7 +146,7 @@ int moving_address_hold(const struct moving_address *a, unsigned seconds)
         struct nlmsghdr header;
         struct nlmsgerr body;
     } reply;
-    struct buf message = {0};
+    SCOPED_BUF message = {0};
     buf_append(&message, &header, sizeof header);
     buf_append(&message, &body, sizeof body);
     put_attribute(&message, IFA_LOCAL, a->bytes, a->length);
@@ -132,8 +157,21 @@ int moving_address_hold(const struct moving_address *a, unsigned seconds)
     const bool has_reply = fd >= 0 && send(fd, message.p, message.n, 0) > 0 && recv(fd, &reply, sizeof reply, 0) > 0;
     const int err = has_reply ? reply.body.error : -errno;
     if (fd >= 0) close(fd);
-    buf_free(&message);
     return err;
+}
+
+int moving_address_hold(const struct moving_address *a, unsigned seconds)
+{
+    return change_address(a, a->interface, a->length * CHAR_BIT, seconds);
+}
+
+/* A service that has been running since release 0.14.0 may have the prefix of the subnet. */
+void moving_address_drop(struct moving_address *a)
+{
+    if (!a->assigned) return;
+    change_address(a, a->assigned, a->length * CHAR_BIT, 0);
+    change_address(a, a->assigned, a->prefix, 0);
+    a->assigned = 0;
 }
 
 /* ---- the neighbors ---- */
@@ -241,9 +279,8 @@ char *moving_addresses_check(struct moving_addresses list, bool asks)
     int taken = 0;
     for (unsigned i = 0; !taken && i < list.n; at = i++) {
         const bool is_placed = moving_address_place(&list.v[i]);
-        taken = list.v[i].is_assigned;
-        if (!is_placed && !taken)
-            return str_printf("no Ethernet interface has an address in the subnet of %s", list.v[i].text);
+        taken = list.v[i].assigned != 0;
+        if (!is_placed && !taken) return str_printf(NO_LINK_FORMAT, list.v[i].text);
     }
     if (!taken && asks) taken = probe(&list, &at);
     if (taken < 0) return str_printf("the address %s cannot be checked: %s", list.v[at].text, err_text(taken));

@@ -1,10 +1,15 @@
-/* addresses.h - the IP addresses that move with a service. Each goes on the interface that has its subnet. */
+/* addresses.h - the IP addresses that move with a service. Each goes on the interface that has its subnet.
+ *
+ * It is assigned with the prefix /32 or /128. With the prefix of the subnet, it could become the primary address there,
+ * and the kernel would then delete the machine's own address along with it. */
 #ifndef QFS_ADMIN_SERVICE_ADDRESSES_H
 #define QFS_ADMIN_SERVICE_ADDRESSES_H
 
 #include <netinet/in.h>
 
 #include "base/base.h"
+
+#define NO_LINK_FORMAT "no Ethernet interface has a carrier and an address in the subnet of %.60s"
 
 enum { MOVING_ADDRESSES_MAX = 8, ETHERNET_BYTES = 6 };
 
@@ -15,7 +20,7 @@ struct moving_address {
     /* moving_address_place() sets the rest. */
     unsigned interface;
     uint8_t hardware[ETHERNET_BYTES];
-    bool is_assigned; /* This machine has the address. */
+    unsigned assigned; /* the interface that has the address now, or 0 */
 };
 
 struct moving_addresses {
@@ -31,12 +36,15 @@ bool moving_addresses_parse(struct moving_addresses *list, const char *words);
  * moment for a neighbor that has one of them. */
 char *moving_addresses_check(struct moving_addresses list, bool asks);
 
-/* Returns false if no Ethernet interface has another address in the subnet. */
+/* Returns false if no Ethernet interface has a carrier and an address of the machine in the subnet. */
 bool moving_address_place(struct moving_address *a);
 
-/* The others need a placed address, and return a negative errno if they fail. */
+/* Takes a placed address from the interface that has it. */
+void moving_address_drop(struct moving_address *a);
 
-/* Assigns it for some seconds, after which the kernel removes it. With 0, it is removed now. */
+/* The others need an address that has an interface, and return a negative errno if they fail. */
+
+/* Assigns it for some seconds, after which the kernel removes it. */
 int moving_address_hold(const struct moving_address *a, unsigned seconds);
 /* Tells the neighbors that it is here now. */
 int moving_address_announce(const struct moving_address *a);

@@ -1,9 +1,14 @@
 service_sources = files(
   'addresses.c',
   'fill.c',
+  'groups.c',
   'local.c',
   'orders.c',
+  'outside.c',
+  'plan.c',
   'points.c',
+  'roles.c',
+  'settings.c',
   'tie.c',
   'units.c',
 )

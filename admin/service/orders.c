@@ -9,12 +9,14 @@
 #include "admin/monitor/services.h"
 #include "admin/service/units.h"
 #include "base/format.h"
+#include "base/scoped.h"
 #include "util/file.h"
 #include "util/text.h"
 
 enum {
     POLL_MS = 200,
-    IDLE_MS = 40000, /* This outlasts an eviction, and then the head start of a preferred machine that is dead. */
+    REPORT_MS = 3000, /* A machine reports a change within this time. */
+    IDLE_MS = 40000,  /* This outlasts an eviction, and then the head start of a preferred machine that is dead. */
     PROMISE_MS = KV_LOCK_SILENCE_S * 1000,
 };
 
@@ -51,6 +53,11 @@ static void rest(struct orders *o, uint64_t ms)
 static int call(struct orders *o, struct kv_op op, struct buf *data)
 {
     const int status = cli_call(&o->volumes.client, &op, o->volumes.timeout_ms, NULL, data);
+    if (op.code == KV_SERVICE_SHOW) o->lacks_details = status == -EOPNOTSUPP;
+    if (op.code == KV_SERVICE_SHOW && o->lacks_details) {
+        op.code = KV_SERVICE_LIST;
+        return call(o, op, data);
+    }
     return status < 0 ? status : 0;
 }
 
@@ -67,12 +74,12 @@ static int load(struct orders *o, struct kv_op op)
 
 int orders_fetch(struct orders *o, const char *path)
 {
-    return load(o, (struct kv_op){.code = KV_SERVICE_LIST, .name = slice_str(path)});
+    return load(o, (struct kv_op){.code = KV_SERVICE_SHOW, .name = slice_str(path)});
 }
 
 static int refresh(struct orders *o, uint64_t volume)
 {
-    const int err = load(o, (struct kv_op){.code = KV_SERVICE_LIST, .ino = volume - 1});
+    const int err = load(o, (struct kv_op){.code = KV_SERVICE_SHOW, .ino = volume - 1});
     if (err) return orders_fail(o, err, "");
     return o->service.volume == volume ? EXIT_OK : fail(EXIT_FAILED, "the service has been removed");
 }
@@ -80,7 +87,7 @@ static int refresh(struct orders *o, uint64_t volume)
 static int fetch_all(struct orders *o, struct buf *all)
 {
     struct kv_service service;
-    for (struct kv_op op = {.code = KV_SERVICE_LIST};;) {
+    for (struct kv_op op = {.code = KV_SERVICE_SHOW};;) {
         const size_t start = all->n;
         const int err = call(o, op, all);
         if (err || all->n == start) return err;
@@ -92,6 +99,8 @@ static int fetch_all(struct orders *o, struct buf *all)
 
 int orders_fail(struct orders *o, int err, const char *name)
 {
+    if (err == -EOPNOTSUPP)
+        return fail(EXIT_FAILED, "this command needs release 0.15.0 on every member; see `quorumfs status`");
     if (err == -ETIMEDOUT) return fail(EXIT_UNREACHABLE, NO_ANSWER_TEXT);
     if (err == -ENODEV || err == -ESRCH)
         return fail(EXIT_FAILED, "the cluster knows no service '%s'; see `quorumfs service list`",
@@ -100,6 +109,12 @@ int orders_fail(struct orders *o, int err, const char *name)
         return fail(EXIT_FAILED, "several services have the name '%s'; give the path of the volume instead", name);
     if (err == -EROFS) return fail(EXIT_FAILED, "a standby runs no services; give this command to its source");
     return fail(EXIT_FAILED, "the cluster has refused the request: %s", err_text(err));
+}
+
+int orders_refuse_outdated(const struct kv_service_machine *m)
+{
+    return fail(EXIT_FAILED, "this command needs release 0.15.0 on %s; upgrade and start that machine",
+                text_show(m->host).text);
 }
 
 /* Loads the service with that name, or returns -ESRCH. */
@@ -115,11 +130,11 @@ static int find_by_name(struct orders *o, const char *name)
         volume = service.volume;
     }
     buf_free(&all);
-    if (!err && volume) err = load(o, (struct kv_op){.code = KV_SERVICE_LIST, .ino = volume - 1});
+    if (!err && volume) err = load(o, (struct kv_op){.code = KV_SERVICE_SHOW, .ino = volume - 1});
     return !err && (!volume || volume != o->service.volume) ? -ESRCH : err;
 }
 
-static int find(struct orders *o, const char *name)
+int orders_find(struct orders *o, const char *name)
 {
     const int err = name[0] == '/' ? orders_fetch(o, name) : find_by_name(o, name);
     if (err || !o->service.count) return err ? err : -ESRCH;
@@ -147,7 +162,7 @@ static int refuse_foreign_holder(const struct kv_service *s)
 
 static int find_obedient(struct orders *o, const char *name)
 {
-    const int err = find(o, name);
+    const int err = orders_find(o, name);
     if (err) return orders_fail(o, err, name);
     return kv_service_state(&o->service) == KV_SERVICE_HELD ? refuse_foreign_holder(&o->service) : EXIT_OK;
 }
@@ -159,18 +174,27 @@ static int give(struct orders *o, enum kv_service_order order, uint64_t machine)
     return err ? orders_fail(o, err, text_show(o->service.name).text) : refresh(o, op.ino);
 }
 
+static int report(struct orders *o, uint64_t volume, struct slice name, const struct kv_service_machine *machine)
+{
+    SCOPED_BUF data = {0};
+    kv_service_machine_encode(machine, &data);
+    return call(o, (struct kv_op){.code = KV_SERVICE_REPORT, .ino = volume, .name = name, .data = buf_slice(&data)},
+                NULL);
+}
+
 int orders_report(struct orders *o, const char *name, enum kv_machine_state state)
 {
     char host[HOST_NAME_MAX + 1] = "";
-    struct buf data = {0};
     gethostname(host, HOST_NAME_MAX);
     const struct kv_service_machine own = {.id = service_machine_id(name), .state = state, .host = slice_str(host)};
-    kv_service_machine_encode(&own, &data);
+    return report(o, o->service.volume, slice_str(name), &own);
+}
+
+int orders_describe(struct orders *o, struct kv_service_description description)
+{
     const struct kv_op op = {
-        .code = KV_SERVICE_REPORT, .ino = o->service.volume, .name = slice_str(name), .data = buf_slice(&data)};
-    const int err = call(o, op, NULL);
-    buf_free(&data);
-    return err;
+        .code = KV_SERVICE_DESCRIBE, .ino = o->service.volume, .name = description.settings, .data = description.parts};
+    return call(o, op, NULL);
 }
 
 static int fail_with_cause(const struct kv_service *s, const char *result)
@@ -194,9 +218,14 @@ static void print_service(const struct kv_service *s)
     for (unsigned i = 0; i < s->count; i++) {
         const struct kv_service_machine *m = &s->machines[i];
         printf("  %s: %s", text_show(m->host).text, service_machine_state_name(s, m));
-        if (m->reason.n) printf("; it last gave up because %s", text_show(m->reason).text);
+        if (m->difference.n) printf("; it %s", service_words(m->difference).text);
+        if (m->fault.n) printf("; %s", service_words(m->fault).text);
+        if (m->warning.n) printf("; %s has failed", service_words(m->warning).text);
+        if (m->reason.n) printf("; it last gave up because %s", service_words(m->reason).text);
         putchar('\n');
     }
+    if (s->description.settings.n) puts("  Description");
+    service_print_lines(s->description, "    ");
 }
 
 int orders_list(struct orders *o, bool json)
@@ -218,10 +247,11 @@ int orders_list(struct orders *o, bool json)
 
 /* ---- start ---- */
 
-static bool is_hopeless(const struct kv_service *s)
+static bool is_hopeless(const struct kv_service *s, bool reports_are_current)
 {
-    for (unsigned i = 0; i < s->count; i++)
-        if (s->machines[i].session && !s->machines[i].has_failed) return s->is_unfinished && !s->holder;
+    for (const struct kv_service_machine *m = s->machines; m < s->machines + s->count; m++)
+        if (m->session && !m->has_failed && (!reports_are_current || kv_machine_is_able(m) || kv_machine_is_active(m)))
+            return s->is_unfinished && !s->holder;
     return true;
 }
 
@@ -234,7 +264,8 @@ static int await_running(struct orders *o)
         if (s->is_stopped) return fail(EXIT_FAILED, "the service %s has been stopped", text_show(s->name).text);
         if (kv_service_runner(s)) busy_at = now_ms(o);
         if (state == KV_SERVICE_HELD && now_ms(o) > busy_at + PROMISE_MS) return refuse_foreign_holder(s);
-        if (now_ms(o) > busy_at + IDLE_MS || is_hopeless(s)) return fail_with_cause(s, "does not run");
+        if (now_ms(o) > busy_at + IDLE_MS || is_hopeless(s, now_ms(o) > began + REPORT_MS))
+            return fail_with_cause(s, "does not run");
         if (now_ms(o) > began + o->wait_ms) return fail_with_cause(s, "does not run yet, and its machines keep trying");
         rest(o, POLL_MS);
         const int code = refresh(o, s->volume);
@@ -309,29 +340,32 @@ char *orders_held_here(const char *name)
     return held;
 }
 
-/* Without a host, it prefers a machine that has not failed. */
-static const struct kv_service_machine *choose_machine(const struct kv_service *s, const char *host)
+/* It prefers one that is present. */
+static const struct kv_service_machine *machine_on(const struct kv_service *s, const char *host)
 {
-    const struct kv_service_machine *chosen = NULL;
-    for (unsigned i = 0; i < s->count; i++) {
-        const struct kv_service_machine *m = &s->machines[i];
-        if (!m->session || (host ? !slice_eq(m->host, slice_str(host)) : kv_machine_is_active(m))) continue;
-        if (!chosen || (chosen->has_failed && !m->has_failed)) chosen = m;
-    }
-    return chosen;
+    const struct kv_service_machine *found = NULL;
+    for (const struct kv_service_machine *m = s->machines; m < s->machines + s->count; m++)
+        if (slice_eq(m->host, slice_str(host)) && (!found || m->session)) found = m;
+    return found;
 }
 
 static int move_by_order(struct orders *o, const char *host)
 {
     const struct kv_service *s = &o->service;
-    const struct kv_service_machine *chosen = choose_machine(s, host), *runner = kv_service_runner(s);
+    const struct kv_service_machine *runner = kv_service_runner(s);
+    const struct kv_service_machine *chosen =
+        host ? machine_on(s, host) : kv_service_successor(s, runner ? runner->id : 0);
     const struct text_shown name = text_show(s->name);
     if (s->is_stopped)
         return fail(EXIT_FAILED, "%s is stopped; first run `quorumfs service start %s`", name.text, name.text);
-    if (!chosen)
+    if (!chosen || !chosen->session)
         return fail(EXIT_FAILED, "%s%s for %s, so nothing was stopped; `quorumfs service list` shows its machines",
                     host ? text_show(slice_str(host)).text : "no other machine", host ? " does not wait" : " waits",
                     name.text);
+    if (chosen != runner && !kv_machine_is_able(chosen)) {
+        SCOPED_TEXT obstacle = service_obstacle(chosen);
+        return fail(EXIT_FAILED, "nothing was stopped, because %s", obstacle);
+    }
     const uint64_t former = runner ? runner->id : 0, target = chosen->id;
     int code = give(o, target == former ? KV_SERVICE_START : KV_SERVICE_MOVE, target);
     if (!code) code = await_running(o);
@@ -349,4 +383,75 @@ int orders_move(struct orders *o, const char *name, const char *host)
 {
     const int code = find_obedient(o, name);
     return code ? code : move_by_order(o, host);
+}
+
+/* ---- drain ---- */
+
+static int check_drain(const struct kv_service *s, const struct kv_service_machine *m)
+{
+    if (m->session && !m->has_details) return orders_refuse_outdated(m);
+    if (s->is_stopped || m != kv_service_runner(s) || kv_service_successor(s, m->id)) return EXIT_OK;
+    return fail(
+        EXIT_FAILED,
+        "no other machine can take %s, so nothing was changed; see `quorumfs service list`, or stop that service",
+        text_show(s->name).text);
+}
+
+static int await_handover(struct orders *o, uint64_t volume, uint64_t machine, bool had_it)
+{
+    const struct kv_service *s = &o->service;
+    int code = refresh(o, volume);
+    for (const uint64_t began = now_ms(o); !code; code = refresh(o, volume)) {
+        const struct kv_service_machine *m = kv_service_find(s, machine);
+        if (!m || !kv_machine_is_active(m)) return had_it && !s->is_stopped ? orders_await_start(o) : EXIT_OK;
+        had_it = true;
+        if (now_ms(o) > began + o->wait_ms) return fail_with_cause(s, "has not moved yet");
+        rest(o, POLL_MS);
+    }
+    return code;
+}
+
+int orders_drain(struct orders *o, const char *host, bool undoes)
+{
+    SCOPED_BUF all = {0};
+    struct kv_service s;
+    const struct kv_service_machine *m;
+    const struct text_shown shown = text_show(slice_str(host));
+    int err = fetch_all(o, &all), code = EXIT_OK;
+    if (err || o->lacks_details) return orders_fail(o, err ? err : -EOPNOTSUPP, "");
+    bool is_known = false;
+    for (struct reader in = reader_of(buf_slice(&all)); !code && kv_service_next(&in, &s);) {
+        if (!(m = machine_on(&s, host))) continue;
+        is_known = true;
+        code = s.is_standby ? orders_fail(o, -EROFS, "") : undoes ? EXIT_OK : check_drain(&s, m);
+    }
+    if (!is_known) return fail(EXIT_FAILED, "no service has a machine '%s'; see `quorumfs service list`", shown.text);
+    for (struct reader in = reader_of(buf_slice(&all)); !code && kv_service_next(&in, &s);) {
+        if (!(m = machine_on(&s, host))) continue;
+        const uint32_t order = undoes ? KV_SERVICE_UNDRAIN : KV_SERVICE_DRAIN;
+        err = call(o, (struct kv_op){.code = KV_SERVICE_ORDER, .ino = s.volume, .mode = order, .off = m->id}, NULL);
+        if (err) code = orders_fail(o, err, text_show(s.name).text);
+    }
+    /* The machine may have taken a service since the first listing. */
+    for (struct reader in = reader_of(buf_slice(&all)); !code && !undoes && kv_service_next(&in, &s);)
+        if ((m = machine_on(&s, host))) code = await_handover(o, s.volume, m->id, kv_machine_is_active(m));
+    if (!code) printf(undoes ? "%s takes services again\n" : "%s is drained\n", shown.text);
+    return code;
+}
+
+void orders_forget(const struct cluster_facts *f, const struct cluster *cluster, const char *host)
+{
+    struct orders o = {.cluster = *cluster, .volumes.timeout_ms = SERVICE_CALL_MS};
+    SCOPED_BUF all = {0};
+    struct kv_service s;
+    if (!services_exist(f)) return;
+    cli_client_open(&o.volumes.client, &o.cluster, hold_name("service").text);
+    int err = fetch_all(&o, &all);
+    for (struct reader in = reader_of(buf_slice(&all)); !err && kv_service_next(&in, &s);) {
+        const struct kv_service_machine *m = machine_on(&s, host);
+        /* The last machine keeps the record, so that health still reports the service. */
+        if (!m || m->session || kv_machine_is_active(m) || s.count == 1 || s.is_standby) continue;
+        err = report(&o, s.volume, s.name, &(struct kv_service_machine){.id = m->id, .state = KV_MACHINE_REMOVED});
+    }
+    orders_close(&o);
 }

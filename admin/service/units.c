@@ -2,20 +2,22 @@
 #include "admin/service/units.h"
 
 #include <limits.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
-#include <sys/stat.h>
+#include <sys/socket.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #include "base/affix.h"
 #include "base/format.h"
+#include "base/scoped.h"
 #include "util/file.h"
-#include "util/listing.h"
-#include "util/mounts.h"
+#include "util/pidfile.h"
 #include "util/subprocess.h"
 
-enum { DIRECTORY_MODE = 0755, FILE_MODE = 0644 };
+enum { SECOND_MS = 1000, SIGNAL_BYTES = 65536 };
 
 /* ---- names ---- */
 
@@ -51,6 +53,13 @@ void unit_list_parse(struct unit_list *list, const char *words)
     buf_free(&word);
 }
 
+void unit_list_join(struct unit_list *list, const struct unit_list *more)
+{
+    for (size_t i = 0; i < more->n; i++) unit_list_add(list, more->v[i]);
+}
+
+bool unit_is(const char *unit, const char *type) { return slice_ends_with(slice_str(unit), type); }
+
 void unit_list_free(struct unit_list *list)
 {
     for (size_t i = 0; i < list->n; i++) free(list->v[i]);
@@ -67,6 +76,14 @@ static struct unit_name instance(const char *name, const char *type)
 
 struct unit_name units_contender(const char *name) { return instance(name, "service"); }
 struct unit_name units_target(const char *name) { return instance(name, "target"); }
+
+struct unit_name units_connection(const char *socket, const char *instance)
+{
+    struct unit_name unit;
+    const size_t length = strchr(socket, '@') ? strcspn(socket, "@") : strlen(socket) - strlen(".socket");
+    snprintf(unit.text, sizeof unit.text, "%.*s@%s.service", (int)length, socket, instance);
+    return unit;
+}
 
 uint64_t service_machine_id(const char *name)
 {
@@ -111,16 +128,21 @@ bool units_try(const char *words, const struct unit_list *units)
     return run(words, units, SUBPROCESS_NULL, SUBPROCESS_NULL);
 }
 
+void unit_request_stop(const char *unit)
+{
+    const char *const line[] = {"systemctl", "stop", "--no-block", "--", unit, NULL};
+    subprocess_run(line, &(struct subprocess_options){.errors = SUBPROCESS_NULL, .limit_ms = SECOND_MS});
+}
+
 /* With Id, no unit has an empty paragraph. */
 char *units_show(const struct unit_list *units, const char *properties)
 {
     if (!units->n) return str_printf("%s", "");
     const int output = memfd_create("systemctl", MFD_CLOEXEC);
-    char *words = str_printf("show --property=Id,%s", properties), *path = str_printf("/proc/self/fd/%d", output);
-    char *shown = output >= 0 && run(words, units, output, STDERR_FILENO) ? file_read_text(path) : NULL;
+    SCOPED_TEXT words = str_printf("show --property=Id,%s", properties), path = str_printf("/proc/self/fd/%d", output);
+    const bool has_reply = output >= 0 && run(words, units, output, STDERR_FILENO) && lseek(output, 0, SEEK_END) > 0;
+    char *shown = has_reply ? file_read_text(path) : NULL;
     close(output);
-    free(words);
-    free(path);
     return shown;
 }
 
@@ -146,112 +168,59 @@ struct unit_value unit_value(const char *unit, const char *property)
     return value;
 }
 
-/* ---- the units of a service ---- */
-
-bool units_add_tied(struct unit_list *units, const char *name)
+bool units_have(const char *shown, size_t unit, const char *property, const char *value)
 {
-    struct unit_name target = units_target(name);
-    char *shown = units_show(&(struct unit_list){(char *[]){target.text}, 1}, "Wants,Requires");
-    const bool has_reply = shown != NULL;
-    unit_list_parse(units, units_value(shown, 0, "Wants").text);
-    unit_list_parse(units, units_value(shown, 0, "Requires").text);
-    free(shown);
-    return has_reply;
+    return strcmp(units_value(shown, unit, property).text, value) == 0;
 }
 
-bool units_add_parts(struct unit_list *units)
+struct unit_list units_words(const char *shown, size_t unit, const char *properties)
 {
-    for (size_t known = 0; known < units->n;) {
-        char *shown = units_show(units, "ConsistsOf");
-        if (!shown) return false;
-        for (const size_t asked = units->n; known < asked; known++)
-            unit_list_parse(units, units_value(shown, known, "ConsistsOf").text);
-        free(shown);
+    struct unit_list words = {0};
+    SCOPED_UNITS names = {0};
+    unit_list_parse(&names, properties);
+    for (size_t i = 0; i < names.n; i++) unit_list_parse(&words, units_value(shown, unit, names.v[i]).text);
+    return words;
+}
+
+/* ---- waiting for a change ---- */
+
+static int connect_to_manager(const char *runtime)
+{
+    static const char greeting[] = "\0AUTH EXTERNAL\r\nDATA\r\nBEGIN\r\n";
+    struct sockaddr_un to = {.sun_family = AF_UNIX};
+    snprintf(to.sun_path, sizeof to.sun_path, "%s/systemd/private", runtime);
+    const int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    if (connect(fd, (struct sockaddr *)&to, sizeof to) == 0 &&
+        send(fd, greeting, sizeof greeting - 1, MSG_NOSIGNAL) > 0)
+        return fd;
+    close(fd);
+    return -1;
+}
+
+/* The manager sends all its D-Bus signals to each direct connection. They are only a reason to ask it, so they are not
+ * decoded. A new connection may have missed any of them. */
+enum units_news units_await(int *fd, const char *runtime, int ms)
+{
+    char bytes[SIGNAL_BYTES];
+    enum units_news news = UNITS_QUIET;
+    ssize_t n;
+    if (*fd < 0) {
+        *fd = connect_to_manager(runtime);
+        if (*fd < 0 && ms) pause_ms(SECOND_MS);
+        return *fd < 0 ? UNITS_CHANGED : UNITS_RELOADED;
     }
-    return true;
+    poll(&(struct pollfd){.fd = *fd, .events = POLLIN}, 1, ms);
+    while ((n = recv(*fd, bytes, sizeof bytes, 0)) > 0)
+        if (news != UNITS_RELOADED)
+            news = memmem(bytes, (size_t)n, "Reloading", sizeof "Reloading") ? UNITS_RELOADED : UNITS_CHANGED;
+    if (n < 0 && errno == EAGAIN) return news;
+    close(*fd);
+    *fd = -1;
+    return UNITS_CHANGED;
 }
 
-char *units_binding(const char *unit, const char *name, const char *directory)
+void units_remove_file(const char *path)
 {
-    return str_printf("%s/%s.d/%s.conf", directory, unit, units_target(name).text);
-}
-
-/* quorumfs-generator writes the same lines for the links that it finds. */
-static int bind_unit(const char *unit, const char *name, const char *directory)
-{
-    const struct unit_name target = units_target(name);
-    char *parent = str_printf("%s/%s.d", directory, unit), *path = units_binding(unit, name, directory);
-    char *text = str_printf("[Unit]\nBindsTo=%s\nAfter=%s\nIgnoreOnIsolate=yes\n", target.text, target.text);
-    int result = 0;
-    if (access(path, F_OK) != 0) {
-        result = file_make_directories(parent, DIRECTORY_MODE, DIRECTORY_MODE);
-        if (!result) result = file_replace(path, slice_str(text), FILE_MODE);
-        if (!result) result = 1;
-    }
-    free(parent);
-    free(path);
-    free(text);
-    return result;
-}
-
-int units_bind(const struct unit_list *units, const char *name, const char *directory)
-{
-    int written = 0;
-    for (size_t i = 0; i < units->n; i++) {
-        const int result = bind_unit(units->v[i], name, directory);
-        if (result < 0) return result;
-        written += result;
-    }
-    return written;
-}
-
-/* ---- control groups ---- */
-
-static bool is_slice(const char *name) { return slice_ends_with(slice_str(name), ".slice"); }
-
-static char *own_group(void)
-{
-    char *table = file_read_text("/proc/self/cgroup"), *group = NULL;
-    const char *line = !table || strncmp(table, "0::", 3) == 0 ? table : strstr(table, "\n0::");
-    const char *path = line ? strchr(line, '/') : NULL;
-    struct mounts mounts = mounts_read(0);
-    for (size_t i = 0; path && !group && i < mounts.n; i++)
-        if (strcmp(mounts.v[i].type, "cgroup2") == 0 && strcmp(mounts.v[i].root, "/") == 0)
-            group = str_printf("%s%.*s", mounts.v[i].point, (int)strcspn(path, "\n"), path);
-    mounts_free(&mounts);
-    free(table);
-    return group;
-}
-
-char *units_find_groups(void)
-{
-    char *group = own_group(), *control = group ? str_printf("%s/cgroup.freeze", group) : NULL;
-    const bool can_freeze = control && access(control, W_OK) == 0;
-    free(control);
-    if (!can_freeze) {
-        free(group);
-        return NULL;
-    }
-    do *strrchr(group, '/') = '\0';
-    while (is_slice(group));
-    return group;
-}
-
-/* Only slices are searched, because another unit may contain a manager whose units have the same names. systemd puts
- * an underscore before a name that could be a file of the kernel. */
-void units_freeze(const char *groups, const struct unit_list *units, bool frozen)
-{
-    if (!groups) return;
-    LISTING(children, groups);
-    while (listing_next(&children)) {
-        const bool is_own = unit_list_has(units, children.name + (children.name[0] == '_'));
-        char *path = str_printf("%s/%s%s", groups, children.name, is_own ? "/cgroup.freeze" : "");
-        const int control = is_own ? open(path, O_WRONLY | O_CLOEXEC) : -1;
-        if (control >= 0) {
-            file_write_all(control, frozen ? "1" : "0", 1);
-            close(control);
-        }
-        if (!is_own && is_slice(children.name)) units_freeze(path, units, frozen);
-        free(path);
-    }
+    SCOPED_TEXT parent = str_printf("%.*s", (int)(strrchr(path, '/') - path), path);
+    if (unlink(path) == 0) rmdir(parent);
 }

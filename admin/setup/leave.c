@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "admin/client/host/kept_pages.h"
+#include "admin/service/tie.h"
 #include "admin/setup/host.h"
 #include "admin/setup/identities.h"
 #include "admin/client/files.h"
@@ -162,6 +163,7 @@ static int leave(struct machine *m, bool force)
 {
     bool revoke = true;
     int code = m->stage < STAGE_LEAVING ? withdraw(m, force, &revoke) : EXIT_OK;
+    if (!code && m->system && !m->is_copy) tie_remove_all(m->dir);
     if (!code && revoke) code = revoke_identities(m, force);
     if (!code) code = host_of(m)->remove(m);
     if (!code && m->node.id) io_hot_discard(m->data);

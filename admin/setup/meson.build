@@ -26,6 +26,6 @@ setup_sources = files(
   'unmount.c',
   'up.c',
 )
-setup_deps = [change_dep, mount_dep]
+setup_deps = [change_dep, mount_dep, service_dep]
 setup_lib = static_library('qfs_setup', setup_sources, include_directories: root, dependencies: setup_deps)
 setup_dep = declare_dependency(link_with: setup_lib, include_directories: root, dependencies: setup_deps)

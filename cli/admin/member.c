@@ -6,6 +6,7 @@
 #include "admin/client/reports/copies.h"
 #include "admin/client/reports/zones.h"
 #include "admin/client/member_name.h"
+#include "admin/service/orders.h"
 #include "admin/client/zone_setting.h"
 #include "admin/client/identities/revocation.h"
 #include "util/json.h"
@@ -145,7 +146,11 @@ static int change(struct admin *j, const struct member_args *a, struct change_in
     intent.force = a->force;
     intent.dry_run = a->dry_run;
     if (intent.leaves) admin_leader_first(j, &j->cluster); /* The only address that was given may be that member's. */
-    return change_run(j, &intent, NULL);
+    const bool parts = intent.leaves && !a->dry_run && intent.kind != CHANGE_CANCEL_REMOVAL;
+    const struct member_words host = member_host(&j->f, intent.leaves);
+    const int code = change_run(j, &intent, NULL);
+    if (!code && parts && host.text[0]) orders_forget(&j->f, &j->cluster, host.text);
+    return code;
 }
 
 /* The removal comes first, because the old and the new voters must both confirm it. */

@@ -11,6 +11,7 @@
 #include "admin/client/member_name.h"
 #include "admin/client/reports/preview.h"
 #include "admin/client/reports/zones.h"
+#include "admin/monitor/services.h"
 #include "util/text.h"
 
 #define POLL_MS 500
@@ -138,6 +139,7 @@ int ok_to_stop(struct admin *j, char **names, int count, const char *zone, uint6
         if (!code && j->f.leader >= 0) code = resolve(&s, j, names, count, zone);
         if (code) break;
         char *objection = find_objection(j, &s.change);
+        if (!objection) objection = services_objection(&j->f, s.change.stop, s.count);
         if (!objection && j->f.leader >= 0) {
             struct cluster reachable;
             admin_leader_first(j, &reachable);

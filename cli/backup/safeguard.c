@@ -6,7 +6,7 @@
 #include "base/scoped.h"
 #include "cli/backup/catalog.h"
 #include "kv/proto/unscheduled.h"
-#include "kv/service.h"
+#include "kv/proto/service.h"
 #include "util/text.h"
 
 /* ---- services ---- */

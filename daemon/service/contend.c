@@ -1,6 +1,7 @@
 /* contend.c - see contend.h. */
 #include "daemon/service/contend.h"
 
+#include <fcntl.h>
 #include <inttypes.h>
 #include <signal.h>
 #include <stdlib.h>
@@ -11,20 +12,35 @@
 
 #include "admin/client/cluster.h"
 #include "base/format.h"
+#include "base/scoped.h"
 #include "daemon/service/jobs.h"
 #include "daemon/upkeep.h"
 #include "util/fatal.h"
 #include "util/file.h"
+#include "util/now.h"
 #include "util/subprocess.h"
 
 #define INHERITED_VARIABLE "QUORUMFS_ANSWERS_UNTIL"
 #define RELOAD_NS          (5 * NS_PER_S)
+#define ANNOUNCE_NS        (60 * NS_PER_S)
+#define LINKS_NS           NS_PER_S /* between two looks at the links */
+#define RENEWAL_NS         (6 * NS_PER_S)
+#define IDLE_STEP_NS       (250 * NS_PER_MS)
+#define CHECK_PAUSE_NS     (5 * NS_PER_S)
+#define CHECK_LIMIT_NS     (10 * NS_PER_S)
 
-enum { ANNOUNCEMENTS = 4, FILE_MODE = 0644 };
+enum { ANNOUNCEMENTS = 4, LOW_DESCRIPTORS = 32, FILE_MODE = 0644 };
 
 struct job {
     pid_t pid;
     job_fn *run; /* NULL if there is none */
+};
+
+/* The state of the addresses. */
+struct links {
+    unsigned announcements; /* since one of them was assigned */
+    uint64_t announced_at, placed_at;
+    char dead_link[KV_SERVICE_TEXT_MAX + 1];
 };
 
 struct process {
@@ -37,11 +53,12 @@ struct process {
     struct contender *contender;
     struct contender_machine machine;
     struct timer step;
-    struct job mount_job, unit_job;
+    struct job mount_job, unit_job, survey_job, check_job;
     struct job_news *news;
     uint64_t answers_until; /* as the kernel and systemd know it */
     bool is_frozen, must_replace;
-    unsigned announcements;
+    struct links *links;
+    uint64_t checked_at;
     int code;
 };
 
@@ -49,20 +66,34 @@ struct process {
 
 static const char *variable(const char *name) { return getenv(name) ? getenv(name) : ""; }
 
+static uint64_t now_of(const struct process *p) { return clock_now(io_clock(p->client.loop)); }
+
 static int read_setup(struct service_setup *s, const char *name)
 {
-    *s = (struct service_setup){.name = name,
-                                .cluster = variable("CLUSTER"),
-                                .volume = variable("VOLUME"),
-                                .options = variable("OPTIONS"),
-                                .runtime = variable("RUNTIME_DIRECTORY")};
-    if (!s->runtime[0]) return fail(EXIT_USAGE, "only the unit %s can run this command", units_contender(name).text);
-    if (s->volume[0] != '/' || !point_resolve(variable("MOUNTPOINT"), s->point))
+    *s = (struct service_setup){.name = name, .runtime = variable("RUNTIME_DIRECTORY"), .groups = groups_find()};
+    const char *end = strstr(s->runtime, "/quorumfs-volume/");
+    if (!end) return fail(EXIT_USAGE, "only the unit %s can run this command", units_contender(name).text);
+    s->manager_runtime = str_printf("%.*s", (int)(end - s->runtime), s->runtime);
+    settings_from_environment(&s->settings);
+    SCOPED_UNITS given = settings_points(&s->settings);
+    s->points = points_resolve(&given);
+    if (s->settings.v[SERVICE_VOLUME][0] != '/' || !s->points.n)
         return fail(EXIT_USAGE, "VOLUME and MOUNTPOINT must be absolute paths without '..'");
-    if (!moving_addresses_parse(&s->addresses, variable("ADDRESSES")))
+    s->root = s->points.n > 1 ? str_printf("%s/quorumfs-service/%s", s->manager_runtime, name)
+                              : str_printf("%s", s->points.v[0]);
+    if (!moving_addresses_parse(&s->addresses, s->settings.v[SERVICE_ADDRESSES]))
         return fail(EXIT_USAGE, "ADDRESSES must have at most %d addresses such as 192.0.2.50/24", MOVING_ADDRESSES_MAX);
-    s->groups = units_find_groups();
     return EXIT_OK;
+}
+
+static void free_setup(struct service_setup *s)
+{
+    settings_free(&s->settings);
+    unit_list_free(&s->points);
+    buf_free(&s->description);
+    free(s->groups.path);
+    free(s->manager_runtime);
+    free(s->root);
 }
 
 /* ---- jobs ---- */
@@ -76,6 +107,13 @@ static void cancel_job(struct job *job)
     *job = (struct job){0};
 }
 
+/* The low numbers stay taken, because libuv closes two of them in the child of each further fork. */
+static void release_descriptors(void)
+{
+    closefrom(STDERR_FILENO + 1);
+    for (int fd = STDERR_FILENO + 1; fd < LOW_DESCRIPTORS; fd++) fcntl(STDERR_FILENO, F_DUPFD_CLOEXEC, fd);
+}
+
 /* If no process can be started, the next step tries again. */
 static bool start_job(struct process *p, struct job *job, job_fn *run)
 {
@@ -87,7 +125,7 @@ static bool start_job(struct process *p, struct job *job, job_fn *run)
     if (pid) return true;
     signal(SIGTERM, SIG_DFL);
     signal(SIGHUP, SIG_IGN);
-    closefrom(STDERR_FILENO + 1);
+    release_descriptors();
     _exit(run(p->setup, p->news));
 }
 
@@ -106,24 +144,40 @@ static job_fn *reap_job(struct process *p, struct job *job)
 
 /* ---- answering ---- */
 
-static void freeze_units(const struct service_setup *s, bool frozen)
+static void place_addresses(struct process *p)
 {
-    struct unit_list units = {0};
-    job_load_units(s, &units);
-    units_freeze(s->groups, &units, frozen);
-    unit_list_free(&units);
+    struct moving_addresses *list = &p->setup->addresses;
+    p->links->placed_at = now_of(p);
+    p->links->dead_link[0] = '\0';
+    for (struct moving_address *a = list->v; a < list->v + list->n; a++)
+        if (!moving_address_place(a))
+            snprintf(p->links->dead_link, sizeof p->links->dead_link, NO_LINK_FORMAT, a->text);
 }
 
-/* Returns NULL, or an address that this machine could not get. */
-static const char *hold_addresses(struct service_setup *s, unsigned seconds, bool announces)
+static void drop_addresses(struct moving_addresses *list)
 {
-    for (unsigned i = 0; i < s->addresses.n; i++) {
-        struct moving_address *a = &s->addresses.v[i];
-        const bool is_placed = (a->interface && moving_address_hold(a, seconds) == 0) ||
-                               (moving_address_place(a) && moving_address_hold(a, seconds) == 0);
-        if (!is_placed && seconds) return a->text;
-        if (is_placed && announces) moving_address_announce(a);
+    for (struct moving_address *a = list->v; a < list->v + list->n; a++) {
+        moving_address_place(a);
+        moving_address_drop(a);
     }
+}
+
+/* Returns NULL, or an address that the kernel has refused. One without a link is left out until it has one again. */
+static const char *hold_addresses(struct process *p, unsigned seconds)
+{
+    struct moving_addresses *list = &p->setup->addresses;
+    place_addresses(p);
+    for (struct moving_address *a = list->v; a < list->v + list->n; a++) {
+        if (a->assigned != a->interface) moving_address_drop(a);
+        if (a->interface && !a->assigned) p->links->announcements = 0;
+        const int err = a->interface ? moving_address_hold(a, seconds) : 0;
+        if (err && err != -ENODEV) return a->text;
+    }
+    if (p->links->announcements == ANNOUNCEMENTS && now_of(p) < p->links->announced_at + ANNOUNCE_NS) return NULL;
+    p->links->announcements += p->links->announcements < ANNOUNCEMENTS;
+    p->links->announced_at = now_of(p);
+    for (const struct moving_address *a = list->v; a < list->v + list->n; a++)
+        if (a->interface) moving_address_announce(a);
     return NULL;
 }
 
@@ -145,23 +199,34 @@ static void set_watchdog(const struct process *p, uint64_t ns)
 static void stop_answering(struct process *p)
 {
     if (!p->answers_until) return;
-    hold_addresses(p->setup, 0, false);
+    drop_addresses(&p->setup->addresses);
     set_watchdog(p, 0);
     p->answers_until = 0;
-    p->announcements = 0;
+    p->links->announcements = 0;
     p->news->has_addresses = false;
+}
+
+/* Each renewal wakes systemd, so it waits until the former one has only some seconds left. */
+static bool needs_renewal(const struct process *p)
+{
+    const struct moving_addresses *list = &p->setup->addresses;
+    for (const struct moving_address *a = list->v; a < list->v + list->n; a++)
+        if (a->assigned != a->interface) return true;
+    return p->links->announcements < ANNOUNCEMENTS || p->answers_until < now_of(p) + RENEWAL_NS;
 }
 
 static void answer_until(struct process *p, uint64_t until)
 {
-    const uint64_t left_ns = until - min_u64(until, clock_now(io_clock(p->client.loop)));
-    if (until == p->answers_until || left_ns < NS_PER_S) return;
+    const uint64_t left_ns = until - min_u64(until, now_of(p));
+    if (until == p->answers_until || left_ns < NS_PER_S || !needs_renewal(p)) return;
     p->answers_until = until;
     set_watchdog(p, left_ns);
-    const char *refused = hold_addresses(p->setup, (unsigned)(left_ns / NS_PER_S), p->announcements < ANNOUNCEMENTS);
-    p->announcements += p->announcements < ANNOUNCEMENTS;
+    const char *refused = hold_addresses(p, (unsigned)(left_ns / NS_PER_S));
     p->news->has_addresses = !refused;
-    if (p->is_frozen) freeze_units(p->setup, false);
+    if (p->is_frozen) {
+        job_apply(p->setup, GROUPS_THAW);
+        unlink(runtime_file(p->setup, "frozen").path);
+    }
     p->is_frozen = false;
     if (!refused || p->unit_job.run != job_run) return;
     cancel_job(&p->unit_job);
@@ -169,12 +234,17 @@ static void answer_until(struct process *p, uint64_t until)
     p->machine.units = CONTENDER_FAILED;
 }
 
-/* Freezing is repeated, because systemd may have started another process. job_kill() thaws what it has killed. */
+/* The file keeps systemd from starting a unit, which would get a new group. Freezing is repeated for a start that had
+ * begun. job_kill() thaws what it has killed. */
 static void follow_promise(struct process *p, const struct contender_plan *plan)
 {
     if (!p->news->wants_addresses || p->unit_job.run == job_kill) return;
     if (plan->answers_until) return answer_until(p, plan->answers_until);
-    freeze_units(p->setup, true);
+    if (!p->is_frozen) {
+        p->news->frozen_at = now_ns(CLOCK_MONOTONIC) / NS_PER_US;
+        file_replace(runtime_file(p->setup, "frozen").path, slice_str(""), FILE_MODE);
+    }
+    job_apply(p->setup, GROUPS_FREEZE);
     p->is_frozen = true;
     stop_answering(p);
 }
@@ -187,6 +257,32 @@ static bool is_renamed(const struct process *p)
     char host[sizeof p->host] = "";
     gethostname(host, HOST_NAME_MAX);
     return strcmp(host, p->host) != 0;
+}
+
+static void observe_check(struct process *p)
+{
+    int status = 0;
+    p->machine.verdict = CONTENDER_NO_VERDICT;
+    if (!p->check_job.run) return;
+    const bool has_ended = waitpid(p->check_job.pid, &status, WNOHANG) > 0;
+    if (!has_ended && now_of(p) < p->checked_at + CHECK_LIMIT_NS) return;
+    p->machine.verdict = has_ended && !status ? CONTENDER_CHECK_PASSED : CONTENDER_CHECK_FAILED;
+    p->checked_at = now_of(p);
+    if (has_ended) p->check_job = (struct job){0};
+    cancel_job(&p->check_job);
+}
+
+static void observe_setup(struct process *p)
+{
+    struct service_setup *s = p->setup;
+    reap_job(p, &p->survey_job);
+    if (atomic_exchange(&p->news->has_surveyed, false)) {
+        buf_clear(&s->description);
+        file_read(runtime_file(s, "description").path, SIZE_MAX, &s->description);
+        p->machine.description = settings_description_in(buf_slice(&s->description));
+    }
+    if (!p->links->placed_at || now_of(p) >= p->links->placed_at + LINKS_NS) place_addresses(p);
+    p->machine.dead_link = p->links->dead_link[0] ? p->links->dead_link : NULL;
 }
 
 static void observe(struct process *p)
@@ -202,14 +298,26 @@ static void observe(struct process *p)
     if (ended && ended != job_run) {
         stop_answering(p);
         unlink(runtime_file(p->setup, "units").path);
+        unlink(runtime_file(p->setup, "frozen").path);
         p->news->wants_addresses = p->is_frozen = false;
     }
     const bool is_watched = p->unit_job.run == job_run;
     if (is_watched) m->units = p->news->units;
     m->cause = p->news->cause[0] ? p->news->cause : "the process that watches its units has ended";
-    m->restarts = p->news->restarts;
+    m->warning = p->news->warning[0] ? p->news->warning : NULL;
     m->is_deactivating = is_watched && p->news->is_deactivating;
-    m->cannot_stay_frozen = !p->setup->groups || m->must_exit || m->is_deactivating;
+    m->cannot_stay_frozen = !p->setup->groups.path || m->must_exit || m->is_deactivating;
+    observe_setup(p);
+    observe_check(p);
+}
+
+static void follow_check(struct process *p, bool may_check)
+{
+    if (!may_check) return cancel_job(&p->check_job);
+    if (!p->setup->settings.v[SERVICE_CHECK][0] || p->check_job.run || now_of(p) < p->checked_at + CHECK_PAUSE_NS)
+        return;
+    p->checked_at = now_of(p);
+    start_job(p, &p->check_job, job_check);
 }
 
 static void follow_plan(struct process *p, const struct contender_plan *plan)
@@ -217,6 +325,10 @@ static void follow_plan(struct process *p, const struct contender_plan *plan)
     struct contender_machine *m = &p->machine;
     job_fn *ending = plan->units == CONTENDER_KILL ? job_kill : job_stop;
     follow_promise(p, plan);
+    follow_check(p, plan->may_check);
+    if (plan->units == CONTENDER_RUN) cancel_job(&p->survey_job);
+    if (plan->units != CONTENDER_RUN && m->units == CONTENDER_NO_UNITS && !p->survey_job.run && !m->must_exit)
+        start_job(p, &p->survey_job, job_survey);
     if (plan->units == CONTENDER_RUN && m->units == CONTENDER_NO_UNITS) {
         *p->news = (struct job_news){.is_mounted = true, .units = CONTENDER_STARTING};
         if (start_job(p, &p->unit_job, job_run)) m->units = CONTENDER_STARTING;
@@ -238,6 +350,8 @@ static void replace_program(struct process *p)
     char *until = str_printf("%" PRIu64, p->answers_until);
     cancel_job(&p->mount_job);
     cancel_job(&p->unit_job);
+    cancel_job(&p->survey_job);
+    cancel_job(&p->check_job);
     setenv(INHERITED_VARIABLE, until, 1);
     setenv("NOTIFY_SOCKET", p->notify_socket, 1);
     execvp(line[0], line);
@@ -262,7 +376,7 @@ static void on_step(struct timer *timer)
         p->reloaded_at = clock_now(clock);
         mount_upkeep_reload(&p->upkeep);
     }
-    clock_arm(clock, timer, clock_now(clock) + CONTENDER_STEP_NS);
+    clock_arm(clock, timer, clock_now(clock) + (is_steady ? IDLE_STEP_NS : CONTENDER_STEP_NS));
 }
 
 static void on_signal(void *process, int signum)
@@ -311,9 +425,10 @@ static void run_loop(struct process *p, const struct cluster *cluster, uint64_t 
         .client = p->client.kv,
         .machine = service_machine_id(p->setup->name),
         .name = p->setup->name,
-        .path = p->setup->volume,
+        .path = p->setup->settings.v[SERVICE_VOLUME],
         .host = p->host,
         .mount_name = p->mount_name,
+        .has_check = p->setup->settings.v[SERVICE_CHECK][0],
         .yields = unlink(runtime_file(p->setup, "yielded").path) == 0,
         .inherited = inherited,
         .log = log_line,
@@ -330,7 +445,8 @@ int service_contend(const char *name)
 {
     struct cluster cluster;
     struct service_setup setup;
-    struct process p = {.setup = &setup, .notify_socket = str_printf("%s", variable("NOTIFY_SOCKET"))};
+    struct process p = {
+        .setup = &setup, .links = &(struct links){0}, .notify_socket = str_printf("%s", variable("NOTIFY_SOCKET"))};
     const uint64_t inherited = (uint64_t)atoll(variable(INHERITED_VARIABLE));
     unsetenv("NOTIFY_SOCKET");
     unsetenv(INHERITED_VARIABLE);
@@ -339,11 +455,11 @@ int service_contend(const char *name)
     fatal_unless(p.news != MAP_FAILED, "map shared memory");
     gethostname(p.host, HOST_NAME_MAX);
     p.code = read_setup(&setup, name);
-    p.mount_name = str_printf("%s:%s", p.host, setup.point);
+    if (!p.code) p.mount_name = str_printf("%s:%s", p.host, setup.root);
     if (!p.code && !inherited) p.code = job_guard(&setup, p.news);
-    if (!p.code) p.code = cluster_parse("service", setup.cluster, &cluster);
+    if (!p.code) p.code = cluster_parse("service", setup.settings.v[SERVICE_CLUSTER], &cluster);
     if (!p.code) run_loop(&p, &cluster, inherited);
-    free(setup.groups);
+    free_setup(&setup);
     free(p.mount_name);
     free(p.notify_socket);
     return p.code;
@@ -354,12 +470,14 @@ int service_clean_up(const char *name)
 {
     struct service_setup s;
     const int code = read_setup(&s, name);
-    if (code) return code;
-    freeze_units(&s, true);
-    if (runtime_has(&s, "units")) hold_addresses(&s, 0, false);
-    if (runtime_has(&s, "units") || runtime_has(&s, "held")) job_kill(&s, NULL);
-    unlink(runtime_file(&s, "units").path);
-    job_unmount(&s, NULL);
-    free(s.groups);
-    return EXIT_OK;
+    if (!code) {
+        job_apply(&s, GROUPS_FREEZE);
+        if (runtime_has(&s, "units")) drop_addresses(&s.addresses);
+        if (runtime_has(&s, "units") || runtime_has(&s, "held")) job_kill(&s, NULL);
+        unlink(runtime_file(&s, "units").path);
+        unlink(runtime_file(&s, "frozen").path);
+        job_unmount(&s, NULL);
+    }
+    free_setup(&s);
+    return code;
 }

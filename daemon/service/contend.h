@@ -1,6 +1,6 @@
 /* contend.h - the program of quorumfs-volume@NAME.service. It carries out the plans of kv/contender.h.
  *
- * The unit sets the variables CLUSTER, VOLUME, MOUNTPOINT, OPTIONS and ADDRESSES. SIGTERM makes the program stop its
+ * The unit sets the variables of admin/service/settings.h. SIGTERM makes the program stop its
  * service and exit. SIGHUP replaces it with the installed program, while the service keeps running. */
 #ifndef QFS_DAEMON_SERVICE_CONTEND_H
 #define QFS_DAEMON_SERVICE_CONTEND_H

@@ -6,7 +6,10 @@
  *   mount.pid   The mount's process keeps it locked.
  *   mounted     The mount at the mount point is this service's.
  *   units       These units may run, and the addresses may be assigned.
- *   held        The target may start. It has the cluster and the volume. */
+ *   held        The units may start. It has the cluster and the volume.
+ *   frozen      They may not start for now.
+ *
+ * The file "description" has the result of the last survey. */
 #ifndef QFS_DAEMON_SERVICE_JOBS_H
 #define QFS_DAEMON_SERVICE_JOBS_H
 
@@ -14,15 +17,20 @@
 #include <stdatomic.h>
 
 #include "admin/service/addresses.h"
+#include "admin/service/groups.h"
 #include "admin/service/points.h"
-#include "admin/service/units.h"
+#include "admin/service/settings.h"
 #include "kv/contender.h"
 
 struct service_setup {
-    const char *name, *cluster, *volume, *options, *runtime;
-    char point[PATH_MAX];
+    const char *name, *runtime;
+    char *manager_runtime;
+    struct service_settings settings;
+    struct unit_list points; /* resolved */
+    char *root;              /* where the volume is mounted */
     struct moving_addresses addresses;
-    char *groups; /* units_find_groups() */
+    struct unit_groups groups;
+    struct buf description; /* as the contender has last seen it */
 };
 
 /* The parent shares this memory with its jobs. */
@@ -30,8 +38,10 @@ struct job_news {
     atomic_bool is_mounted, is_deactivating;
     atomic_bool wants_addresses, has_addresses; /* The parent sets the second. */
     _Atomic enum contender_units units;
-    _Atomic uint64_t restarts;
+    _Atomic uint64_t frozen_at;          /* The parent sets it, in microseconds of CLOCK_MONOTONIC. */
+    atomic_bool has_surveyed;            /* The parent clears it. */
     char cause[KV_SERVICE_TEXT_MAX + 1]; /* It is valid once job_run() has returned. */
+    char warning[KV_SERVICE_TEXT_MAX + 1];
 };
 
 /* Each returns an exit code, which is EXIT_USAGE if repeating it cannot help. */
@@ -44,8 +54,12 @@ job_fn job_unmount;
 job_fn job_run;
 job_fn job_stop;
 job_fn job_kill;
-/* Binds the units to the target and covers the mount point, so that nothing runs or is written without the volume. */
+/* Binds the units to the target and covers the mount points, so that nothing runs or is written without the volume. */
 job_fn job_guard;
+/* Keeps the description current and new units bound, while job_run() does not. It never returns. */
+job_fn job_survey;
+/* Runs the command of --check. */
+job_fn job_check;
 
 struct runtime_file {
     char path[PATH_MAX];
@@ -54,5 +68,15 @@ struct runtime_file runtime_file(const struct service_setup *s, const char *name
 bool runtime_has(const struct service_setup *s, const char *name);
 /* Adds the units that may run. It does not block. */
 void job_load_units(const struct service_setup *s, struct unit_list *units);
+/* Applies the action to those units. */
+void job_apply(const struct service_setup *s, enum groups_action action);
+
+/* ---- for watch.c ---- */
+
+int job_save_units(const struct service_setup *s, const struct unit_list *units);
+/* Returns EXIT_FAILED. */
+__attribute__((format(printf, 2, 3))) int job_give_cause(struct job_news *news, const char *format, ...);
+/* Shows the volume's directories at the mount points, or gives the cause why no unit may use them. */
+int job_prepare_points(const struct service_setup *s, struct job_news *news);
 
 #endif

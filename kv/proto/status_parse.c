@@ -418,6 +418,7 @@ static const struct {
     {"volume", take_volume},
     {"volume_holder", take_volume_holder},
     {"volume_service", take_volume_service},
+    {"volume_service_details", take_volume_service},
     {"volume_unfinished", take_volume_unfinished},
     {"volume_path", take_volume_path},
     {"volume_public", take_volume_public},

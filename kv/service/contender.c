@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/format.h"
+#include "base/scoped.h"
 
 #define PROMISE_NS (KV_LOCK_SILENCE_S * NS_PER_S) /* No promise is longer. */
 #define MARGIN_NS  (1500 * NS_PER_MS) /* for clock drift, and for the timers that act if the contender hangs */
@@ -16,7 +17,11 @@
 #define PAUSE_MIN_NS (3 * NS_PER_S)
 #define PAUSE_MAX_NS (60 * NS_PER_S)
 #define CALM_NS      (600 * NS_PER_S)
-#define RESTARTS_MAX 3U /* with less than CALM_NS between them */
+#define RESTARTS_MAX 3U               /* with less than CALM_NS between them */
+#define LINK_NS      (10 * NS_PER_S)  /* A restart of the network takes less. */
+#define CHECKS_MAX   3U               /* that may fail in a row */
+#define RECOVERY_NS  (300 * NS_PER_S) /* for a service that has not passed a check since its start */
+#define HUNG_STOP_NS (20 * NS_PER_S)  /* for the stop after a failed check */
 
 enum phase { WAITING, MOUNTING, CLAIMING, RUNNING, STOPPING, KILLING, UNMOUNTING };
 
@@ -24,6 +29,15 @@ struct question {
     struct kv_call call;
     bool is_open;
     uint64_t sent_at;
+};
+
+/* What may make the machine that runs the service leave it. */
+struct symptoms {
+    uint64_t linked_at;  /* when it last had its links */
+    uint64_t started_at; /* when its units were last starting */
+    bool has_passed;     /* a check since then */
+    unsigned failed_checks;
+    uint64_t kills_at; /* the end of a stop after a failed check, or 0 */
 };
 
 struct contender {
@@ -36,12 +50,14 @@ struct contender {
     struct kv_service service;
     bool has_reply;
     uint64_t held_at; /* when the volume last had a holder, or no machine was preferred */
+    uint64_t used_at; /* when it last had a holder */
 
     /* The present tenure. */
     uint64_t mounted_at, holder; /* The holder is the session of the mount, once it is known. */
     uint64_t promised_until;
     bool is_lost, is_frozen, has_order;
-    uint64_t restarts, strikes, restarted_at;
+    struct symptoms *symptoms;
+    struct question *describe; /* NULL until it has offered its description */
 
     uint64_t pause_ns, resumes_at;
     bool has_failed;
@@ -95,6 +111,8 @@ static void review_tenure(struct contender *c)
         c->promised_until = max_u64(c->promised_until, c->query.sent_at + c->service.promise_ns);
 }
 
+static void ask_for_record(struct contender *c, enum kv_code code);
+
 static void on_described(struct kv_call *call, const struct kv_reply *reply)
 {
     struct contender *c = call->arg;
@@ -102,12 +120,14 @@ static void on_described(struct kv_call *call, const struct kv_reply *reply)
     const bool cannot = reply->status == -EACCES || reply->status == -ENODEV;
     const bool was_described = is_described(c);
     c->query.is_open = false;
+    if (reply->status == -EOPNOTSUPP && call->op.code == KV_SERVICE_SHOW) return ask_for_record(c, KV_SERVICE_LIST);
     if (reply->status < 0 ? !cannot : !kv_service_decode(reply->data, &(struct kv_service){0})) return;
     c->service = (struct kv_service){0};
     buf_clear(&c->reply);
     if (!cannot) put_bytes(&c->reply, reply->data);
     if (!cannot) check(kv_service_decode(buf_slice(&c->reply), &c->service));
     if (!c->has_reply || c->service.holder || !c->service.preferred) c->held_at = now_of(c);
+    if (c->service.holder) c->used_at = now_of(c);
     c->has_reply = true;
     if (was_described && c->service.orders != orders) {
         c->has_order = true;
@@ -133,6 +153,45 @@ static void ask(struct contender *c, struct question *q, struct kv_op op,
     kv_call(c->config.client, &q->call);
 }
 
+static void ask_for_record(struct contender *c, enum kv_code code)
+{
+    ask(c, &c->query, (struct kv_op){.code = code, .name = slice_str(c->config.path)}, on_described);
+}
+
+static struct slice text_of(const char *text)
+{
+    return text ? slice_of(text, min_u64(strlen(text), KV_SERVICE_TEXT_MAX)) : (struct slice){0};
+}
+
+static const char *fault_of(const struct contender *c, const struct contender_machine *m)
+{
+    return m->dead_link ? m->dead_link : c->symptoms->failed_checks >= CHECKS_MAX ? "its check fails" : NULL;
+}
+
+/* The machine that runs the service defines its parts, but not its settings. */
+static void add_details(const struct contender *c, const struct contender_machine *m, struct kv_service_machine *own,
+                        struct buf *difference)
+{
+    const struct slice wanted = c->service.description.settings, has = m->description.settings;
+    own->has_details = true;
+    own->has_check = c->config.has_check;
+    own->fault = text_of(fault_of(c, m));
+    own->warning = text_of(c->phase == RUNNING ? m->warning : NULL);
+    if (has.n) kv_service_compare(c->service.description, m->description, difference);
+    if (difference->n && has_units(c) && !kv_service_lacking(wanted, has).n && !kv_service_lacking(has, wanted).n)
+        own->description = (struct kv_service_description){wanted, m->description.parts};
+    else
+        own->difference = buf_slice(difference);
+}
+
+static bool is_recorded(const struct kv_service_machine *known, const struct kv_service_machine *own)
+{
+    return known->state == own->state && known->holder == own->holder && known->has_failed == own->has_failed &&
+           known->has_details == own->has_details && known->has_check == own->has_check &&
+           slice_eq(known->difference, own->difference) && slice_eq(known->fault, own->fault) &&
+           slice_eq(known->warning, own->warning) && !own->description.settings.n;
+}
+
 static enum kv_machine_state state_of(const struct contender *c, const struct contender_machine *m)
 {
     if (!c->holder || c->phase == UNMOUNTING) return KV_MACHINE_WAITING;
@@ -147,25 +206,50 @@ static void correct_record(struct contender *c, const struct contender_machine *
 {
     const struct kv_service_machine *known = kv_service_find(&c->service, c->config.machine);
     const enum kv_machine_state state = state_of(c, m);
-    const struct kv_service_machine own = {.id = c->config.machine,
-                                           .holder = state == KV_MACHINE_WAITING ? 0 : c->holder,
-                                           .state = state,
-                                           .has_failed = c->has_failed,
-                                           .host = slice_str(c->config.host),
-                                           .reason = slice_str(c->reason)};
+    struct kv_service_machine own = {.id = c->config.machine,
+                                     .holder = state == KV_MACHINE_WAITING ? 0 : c->holder,
+                                     .state = state,
+                                     .has_failed = c->has_failed,
+                                     .host = slice_str(c->config.host),
+                                     .reason = slice_str(c->reason)};
     if (!is_described(c) || c->service.is_standby || c->report.is_open || (own.holder && c->is_lost)) return;
     if (c->query.is_open || c->query.sent_at <= c->report.sent_at) return;
-    if (known && known->session && known->session == kv_client_session(c->config.client) && known->state == state &&
-        known->holder == own.holder && known->has_failed == own.has_failed)
+    SCOPED_BUF data = {0}, difference = {0};
+    if (c->service.has_details) add_details(c, m, &own, &difference);
+    if (known && known->session && known->session == kv_client_session(c->config.client) && is_recorded(known, &own))
         return;
-    struct buf data = {0};
     kv_service_machine_encode(&own, &data);
     const struct kv_op op = {.code = KV_SERVICE_REPORT,
                              .ino = c->service.volume,
                              .name = slice_str(c->config.name),
                              .data = buf_slice(&data)};
     ask(c, &c->report, op, on_reported);
-    buf_free(&data);
+}
+
+static void on_description_stored(struct kv_call *call, const struct kv_reply *reply)
+{
+    ((struct contender *)call->arg)->describe->is_open = false;
+}
+
+/* A service that `service add` has not described takes its description from the machine that runs it. */
+static void supply_description(struct contender *c, const struct contender_machine *m)
+{
+    if (!c->service.has_details || c->service.description.settings.n || !m->description.settings.n) return;
+    if (c->describe || m->units != CONTENDER_RUNNING || !shows_claim(c)) return;
+    c->describe = xmalloc(sizeof *c->describe);
+    const struct kv_op op = {.code = KV_SERVICE_DESCRIBE,
+                             .ino = c->service.volume,
+                             .name = m->description.settings,
+                             .data = m->description.parts,
+                             .mode = KV_SERVICE_UNLESS_DESCRIBED};
+    ask(c, c->describe, op, on_description_stored);
+}
+
+static void forget_offer(struct contender *c)
+{
+    if (c->describe && c->describe->is_open) kv_cancel(c->config.client, &c->describe->call);
+    free(c->describe);
+    c->describe = NULL;
 }
 
 static void keep_asking(struct contender *c)
@@ -173,17 +257,37 @@ static void keep_asking(struct contender *c)
     const bool is_settled = c->phase == WAITING || c->phase == RUNNING;
     const uint64_t interval = is_settled ? ASK_NS : 2 * CONTENDER_STEP_NS;
     if (c->query.is_open || (c->query.sent_at && now_of(c) < c->query.sent_at + interval)) return;
-    ask(c, &c->query, (struct kv_op){.code = KV_SERVICE_LIST, .name = slice_str(c->config.path)}, on_described);
+    ask_for_record(c, KV_SERVICE_SHOW);
 }
 
 /* ---- decisions ---- */
+
+static bool is_drained(const struct contender *c)
+{
+    const struct kv_service_machine *own = kv_service_find(&c->service, c->config.machine);
+    return own && own->is_drained;
+}
+
+static bool is_fit(const struct contender *c, const struct contender_machine *m)
+{
+    SCOPED_BUF difference = {0};
+    kv_service_compare(c->service.description, m->description, &difference);
+    return !difference.n && !m->dead_link && !is_drained(c);
+}
+
+/* Otherwise two machines whose checks fail could hand the service back and forth, in the hope of a third. */
+static bool lets_another_try(const struct contender *c)
+{
+    const struct kv_service_machine *other = kv_service_successor(&c->service, c->config.machine);
+    return c->has_failed && other && !other->has_failed && now_of(c) < c->used_at + PAUSE_MIN_NS;
+}
 
 static bool may_mount(const struct contender *c)
 {
     const struct kv_service *s = &c->service;
     if (!c->has_reply || s->is_stopped || s->is_standby || s->is_unfinished) return false;
     if (prefers_another(c) && now_of(c) < c->held_at + DEFER_NS) return false;
-    return !s->holder || s->promise_ns < OVERDUE_NS;
+    return s->holder ? s->promise_ns < OVERDUE_NS : !lets_another_try(c);
 }
 
 static bool is_promised(const struct contender *c) { return now_of(c) + MARGIN_NS + NOTICE_NS < c->promised_until; }
@@ -194,15 +298,39 @@ static bool may_start(const struct contender *c)
     return !kv_service_has_active(&c->service, c->config.machine) || now_of(c) >= c->mounted_at + PROMISE_NS;
 }
 
-static bool keeps_restarting(struct contender *c, uint64_t restarts)
+bool contender_keeps_failing(struct contender_strikes *s, uint64_t failures, uint64_t now)
 {
-    if (now_of(c) >= c->restarted_at + CALM_NS) c->strikes = 0;
-    if (restarts > c->restarts) {
-        c->strikes += restarts - c->restarts;
-        c->restarted_at = now_of(c);
+    if (now >= s->failed_at + CALM_NS) s->strikes = 0;
+    if (failures > s->failures) {
+        s->strikes += failures - s->failures;
+        s->failed_at = now;
     }
-    c->restarts = restarts;
-    return c->strikes >= RESTARTS_MAX;
+    s->failures = failures;
+    return s->strikes >= RESTARTS_MAX;
+}
+
+static bool may_check(const struct contender *c, const struct contender_machine *m)
+{
+    return c->phase == RUNNING && m->units == CONTENDER_RUNNING && is_promised(c);
+}
+
+static void note_symptoms(struct contender *c, const struct contender_machine *m)
+{
+    if (!m->dead_link) c->symptoms->linked_at = now_of(c);
+    if (m->units != CONTENDER_RUNNING) {
+        c->symptoms->started_at = now_of(c);
+        c->symptoms->has_passed = false;
+    }
+    c->symptoms->failed_checks += m->verdict == CONTENDER_CHECK_FAILED;
+    c->symptoms->has_passed |= m->verdict == CONTENDER_CHECK_PASSED;
+    if (!may_check(c, m) || m->verdict == CONTENDER_CHECK_PASSED) c->symptoms->failed_checks = 0;
+}
+
+/* A service that has never passed may be recovering, or its check may be wrong. Each machine then gets one attempt. */
+static bool leaves_for_check(const struct contender *c, const struct kv_service_machine *successor)
+{
+    if (c->symptoms->failed_checks < CHECKS_MAX || !successor) return false;
+    return c->symptoms->has_passed || (now_of(c) >= c->symptoms->started_at + RECOVERY_NS && !successor->has_failed);
 }
 
 static enum phase give_up(struct contender *c, const char *cause, bool backs_off, enum phase next)
@@ -235,7 +363,14 @@ static enum phase after_running(struct contender *c, const struct contender_mach
     if (!is_promised(c) && m->cannot_stay_frozen)
         return give_up(c, "it has lost contact, and the service could not stay frozen", false, KILLING);
     if (m->units == CONTENDER_FAILED) return give_up(c, m->cause, true, STOPPING);
-    if (keeps_restarting(c, m->restarts)) return give_up(c, "a unit keeps restarting", true, STOPPING);
+    const struct kv_service_machine *successor = kv_service_successor(&c->service, c->config.machine);
+    if (successor && m->dead_link && now_of(c) >= c->symptoms->linked_at + LINK_NS)
+        return give_up(c, m->dead_link, false, STOPPING);
+    if (leaves_for_check(c, successor)) {
+        c->symptoms->kills_at = now_of(c) + HUNG_STOP_NS;
+        return give_up(c, "its check has failed three times", true, STOPPING);
+    }
+    if (successor && is_drained(c)) return STOPPING;
     if (m->units == CONTENDER_RUNNING) c->has_failed = false;
     return must_leave(c, m) || (has_order && m->units == CONTENDER_PAUSED) ? STOPPING : RUNNING;
 }
@@ -244,19 +379,20 @@ static enum phase next_phase(struct contender *c, const struct contender_machine
 {
     switch (c->phase) {
     case WAITING:
-        return !m->must_exit && now_of(c) >= c->resumes_at && may_mount(c) ? MOUNTING : WAITING;
+        return !m->must_exit && now_of(c) >= c->resumes_at && may_mount(c) && is_fit(c, m) ? MOUNTING : WAITING;
     case MOUNTING:
         if (m->mount == CONTENDER_MOUNTED) return CLAIMING;
         if (m->mount == CONTENDER_MOUNT_ENDED) return give_up(c, "it cannot mount the volume", false, UNMOUNTING);
         return !m->must_exit && (may_mount(c) || shows_own_mount(c)) ? MOUNTING : UNMOUNTING;
     case CLAIMING:
         if (loss_of(c, m)) return give_up(c, loss_of(c, m), false, UNMOUNTING);
-        if (must_leave(c, m)) return UNMOUNTING;
+        if (must_leave(c, m) || !is_fit(c, m)) return UNMOUNTING;
         return may_start(c) ? RUNNING : CLAIMING;
     case RUNNING:
         return after_running(c, m);
     case STOPPING:
         if (m->units == CONTENDER_NO_UNITS) return UNMOUNTING;
+        if (c->symptoms->kills_at && now_of(c) >= c->symptoms->kills_at) return KILLING;
         return loss_of(c, m) || (!is_promised(c) && m->cannot_stay_frozen) ? KILLING : STOPPING;
     case KILLING:
         return m->units == CONTENDER_NO_UNITS ? UNMOUNTING : KILLING;
@@ -271,8 +407,9 @@ static void enter(struct contender *c, enum phase phase)
     if (phase == CLAIMING) c->mounted_at = now_of(c);
     if (phase == RUNNING) say(c, "this machine has the volume %s, and runs its service", c->config.path);
     if (phase != WAITING) return;
-    c->holder = c->promised_until = c->restarts = c->strikes = 0;
+    c->holder = c->promised_until = c->symptoms->kills_at = 0;
     c->is_lost = c->is_frozen = false;
+    forget_offer(c);
     if (c->has_failed) c->resumes_at = now_of(c) + c->pause_ns;
     say(c, "waiting for the volume %s; `quorumfs service list` shows where its service runs", c->config.path);
 }
@@ -287,11 +424,13 @@ static void note_contact(struct contender *c)
 
 struct contender_plan contender_step(struct contender *c, const struct contender_machine *machine)
 {
+    note_symptoms(c, machine);
     const enum phase next = next_phase(c, machine);
     if (next != c->phase) enter(c, next);
     check(has_units(c) || machine->units == CONTENDER_NO_UNITS);
     note_contact(c);
     correct_record(c, machine);
+    supply_description(c, machine);
     keep_asking(c);
 
     const bool answers = has_units(c) && c->phase != KILLING && is_promised(c);
@@ -301,6 +440,7 @@ struct contender_plan contender_step(struct contender *c, const struct contender
         own && kv_machine_is_active(own) && !c->service.is_standby && now_of(c) < c->query.sent_at + NOTICE_NS;
     struct contender_plan plan = {.has_mount = c->phase != WAITING && c->phase != UNMOUNTING,
                                   .answers_until = answers ? c->promised_until - MARGIN_NS : 0,
+                                  .may_check = may_check(c, machine),
                                   .is_done = machine->must_exit && c->phase == WAITING && !owes_report};
     if (c->phase == RUNNING) plan.units = CONTENDER_RUN;
     if (c->phase == KILLING) plan.units = CONTENDER_KILL;
@@ -312,6 +452,8 @@ struct contender *contender_new(const struct contender_config *config)
     struct contender *c = xmalloc(sizeof *c);
     *c = (struct contender){.config = *config};
     c->mounted_at = now_of(c);
+    c->symptoms = xmalloc(sizeof *c->symptoms);
+    *c->symptoms = (struct symptoms){.linked_at = now_of(c), .started_at = now_of(c)};
     if (config->yields) c->resumes_at = now_of(c) + PAUSE_MIN_NS;
     if (config->inherited) c->promised_until = config->inherited + MARGIN_NS;
     enter(c, config->inherited ? RUNNING : WAITING);
@@ -323,6 +465,8 @@ void contender_free(struct contender *c)
     if (!c) return;
     if (c->query.is_open) kv_cancel(c->config.client, &c->query.call);
     if (c->report.is_open) kv_cancel(c->config.client, &c->report.call);
+    forget_offer(c);
+    free(c->symptoms);
     buf_free(&c->reply);
     free(c);
 }

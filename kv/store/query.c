@@ -253,6 +253,7 @@ void kv__query(const struct kv__store *st, const struct kv_op *op, const struct 
     case KV_VOLUME_LIST: err = kv__volumes_list(st, op, res); break;
     case KV_VOLUME_SURVEY: err = kv__protection_query(st, op, res); break;
     case KV_VOLUME_USE: err = kv__exclusive_use(st, op, res); break;
+    case KV_SERVICE_SHOW:
     case KV_SERVICE_LIST: err = kv__services_list(st, op, res); break;
     case KV_OWED: err = owed(st, op, res); break;
     case KV_LOCK_POLL: err = kv__locks_poll(st, op, res); break;

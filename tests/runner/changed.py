@@ -18,7 +18,7 @@ COVERAGE = {
     "admin/hold": (r"sim-exclusive", "locks volumes"),
     "admin/monitor": (r"cli-monitor", "copies kv monitor"),
     "admin/recover": (None, "copies disks"),
-    "admin/service": (r"cli-local|service-", "locks"),
+    "admin/service": (r"cli-(local|service)", "locks"),
     "admin/setup": (r"setup-", "copies disks machines manual"),
     "admin/standby": (None, "standby"),
     "admin/standby/transfer": (r"sim-standby", ""),

@@ -1,6 +1,7 @@
 /* Three machines run the real contender against simulated servers, each with a real lock client as its mount. The units
  * are a model, which also has systemd's watchdog. Law 14 is checked at every step: at most one machine answers, which
  * means that it has processes that are not frozen. After each round of faults, one does, and the cluster names it.
+ * Law 15 is checked at every start: the machine has its link, and the parts with which the service has last run.
  *
  * The directed tests add progress, orders, and that an outage without a takeover ends nothing. */
 #include <setjmp.h>
@@ -17,6 +18,7 @@
 #include "sim/cluster.h"
 
 enum { MACHINES = 3, SERVERS = 3, SEEDS = 6, ROUNDS = 12, STEP_MS = 100, TAKEOVER_MS = 16000, SETTLE_MS = 90000 };
+enum { CHECK_STEPS = 50, CHECK_MS = CHECK_STEPS * STEP_MS };
 
 struct machine {
     char host[8], mount_name[16];
@@ -28,6 +30,9 @@ struct machine {
     bool is_closing, is_closed;
     struct contender_machine state;
     bool has_processes, is_broken;
+    bool is_hung, is_misjudged;  /* Its check fails, until the next start or for good. */
+    char parts[24], address[24]; /* its description */
+    unsigned check_steps;
     uint64_t answers_until;
     unsigned busy_steps, starts;
 };
@@ -40,6 +45,8 @@ static struct {
     struct buf data;
     uint64_t volume;
     unsigned stop_steps; /* that the units take to stop */
+    char parts[24];      /* with which the service has last run */
+    bool is_unchecked;   /* The cluster cannot describe it yet. */
 } w;
 
 static struct {
@@ -147,10 +154,16 @@ static void log_line(void *m, const char *text)
     trace_warn(&w.cluster->trace, "%s: %s", ((struct machine *)m)->host, text);
 }
 
+static void describe(struct machine *m)
+{
+    m->state.description = (struct kv_service_description){slice_str(m->address), slice_str(m->parts)};
+}
+
 static void boot(struct machine *m)
 {
     m->client = connect_client(m->process, (struct kv_client_config){.name = "service", .ttl_ms = CONTENDER_TTL_MS});
-    m->state = (struct contender_machine){.cause = "it is broken"};
+    m->state = (struct contender_machine){.cause = "it is broken", .dead_link = m->state.dead_link};
+    describe(m);
     m->contender = contender_new(&(struct contender_config){.clock = clock_of(m->process),
                                                             .client = m->client,
                                                             .machine = id_of(m),
@@ -187,7 +200,10 @@ static void drive_units(struct machine *m, const struct contender_plan *plan)
         m->has_processes = false;
         *units = CONTENDER_NO_UNITS;
     } else if (plan->units == CONTENDER_RUN && *units == CONTENDER_NO_UNITS) {
+        if (m->state.dead_link) sim_fail(w.cluster, "%s starts without a link", m->host);
+        if (!w.is_unchecked && strcmp(m->parts, w.parts) != 0) sim_fail(w.cluster, "%s starts other parts", m->host);
         m->has_processes = true;
+        m->is_hung = false;
         m->busy_steps = 0;
         m->starts++;
         totals.starts++;
@@ -195,7 +211,7 @@ static void drive_units(struct machine *m, const struct contender_plan *plan)
     } else if (plan->units == CONTENDER_RUN) {
         if (*units == CONTENDER_STARTING && answers(m) && !below(5)) *units = CONTENDER_RUNNING;
         if (m->is_broken) *units = CONTENDER_FAILED;
-    } else if (answers(m) && m->busy_steps++ >= w.stop_steps) {
+    } else if (answers(m) && !m->is_hung && m->busy_steps++ >= w.stop_steps) {
         m->has_processes = false;
         *units = CONTENDER_NO_UNITS;
     }
@@ -213,6 +229,9 @@ static void drive(struct machine *m)
     if (!sim_runs(w.cluster->world, m->process)) return;
     const struct contender_plan plan = contender_step(m->contender, &m->state);
     drive_units(m, &plan);
+    m->state.verdict = CONTENDER_NO_VERDICT;
+    if (plan.may_check && ++m->check_steps % CHECK_STEPS == 0)
+        m->state.verdict = m->is_hung || m->is_misjudged ? CONTENDER_CHECK_FAILED : CONTENDER_CHECK_PASSED;
     if (plan.has_mount && m->state.mount == CONTENDER_NO_MOUNT) start_mount(m);
     if (!plan.has_mount && m->state.mount != CONTENDER_NO_MOUNT) {
         if (m->has_processes) sim_fail(w.cluster, "%s unmounts under its service", m->host);
@@ -295,7 +314,9 @@ static int order(enum kv_service_order what, const struct machine *to)
 static struct kv_service record(void)
 {
     struct kv_service service;
-    assert_int_equal(tool((struct kv_op){.code = KV_SERVICE_LIST, .name = slice_str("/apps/db/sub")}), 0);
+    assert_int_equal(tool((struct kv_op){.code = w.is_unchecked ? KV_SERVICE_LIST : KV_SERVICE_SHOW,
+                                         .name = slice_str("/apps/db/sub")}),
+                     0);
     assert_true(kv_service_decode(buf_slice(&w.data), &service));
     return service;
 }
@@ -308,12 +329,15 @@ static void expect_state(enum kv_service_state state, unsigned present)
     assert_int_equal(kv_service_is_missing(&service), state == KV_SERVICE_DOWN);
 }
 
-static struct machine *start(uint64_t seed)
+static struct machine *start_at(uint64_t seed, enum format_level level)
 {
     struct sim_options options;
     sim_options_default(&options, seed);
     options.title = "services";
+    options.node.level = level;
     memset(&w, 0, sizeof w);
+    w.is_unchecked = level < LEVEL_0_15;
+    strcpy(w.parts, "part db@0\n");
     w.cluster = sim_cluster_new(&options);
     sim_start_all(w.cluster);
     w.tool = connect_client(SIM_CLIENT_PROC, (struct kv_client_config){.name = "tool"});
@@ -328,12 +352,31 @@ static struct machine *start(uint64_t seed)
         m->mount_process = m->process + 1;
         snprintf(m->host, sizeof m->host, "host%u", i + 1);
         snprintf(m->mount_name, sizeof m->mount_name, "host%u:/srv", i + 1);
+        strcpy(m->parts, w.parts);
+        strcpy(m->address, "address 1\n");
         boot(m);
     }
     struct machine *first = await_service(NULL, 5000);
     run_for(2000);
     expect_state(KV_SERVICE_RUNNING, MACHINES);
     return first;
+}
+
+static struct machine *start(uint64_t seed) { return start_at(seed, LEVEL_NEWEST); }
+
+/* As pg_upgradecluster does on the machine that runs the service. */
+static void upgrade_parts(struct machine *runner, unsigned version)
+{
+    snprintf(w.parts, sizeof w.parts, "part db@%u\n", version);
+    strcpy(runner->parts, w.parts);
+    describe(runner);
+    run_for(2000);
+}
+
+static void copy_parts(struct machine *m)
+{
+    strcpy(m->parts, w.parts);
+    describe(m);
 }
 
 static void finish(void)
@@ -351,7 +394,7 @@ static struct machine *next_to(const struct machine *m) { return &w.machines[id_
 static void inject_fault(struct machine *m)
 {
     struct sim_world *world = w.cluster->world;
-    switch (below(11)) {
+    switch (below(13)) {
     case 0:
         return cut_off(m, true);
     case 1:
@@ -376,6 +419,12 @@ static void inject_fault(struct machine *m)
     case 9:
         m->state.must_exit = m->state.cannot_stay_frozen = true;
         return;
+    case 10:
+        m->state.dead_link = "it has no link";
+        return;
+    case 11:
+        m->is_hung = true;
+        return;
     default:
         return sim_isolate(w.cluster, below(SERVERS), true);
     }
@@ -387,7 +436,9 @@ static void heal(void)
     sim_heal(w.cluster->net);
     sim_start_all(w.cluster);
     for (struct machine *m = w.machines; m < w.machines + MACHINES; m++) {
-        m->is_broken = false;
+        m->is_broken = m->is_hung = false;
+        m->state.dead_link = NULL;
+        copy_parts(m);
         if (m->contender) sim_pause(w.cluster->world, m->process, false);
         if (m->mount) sim_pause(w.cluster->world, m->mount_process, false);
         if (m->state.must_exit) power_off(m);
@@ -400,6 +451,8 @@ static void run_seed(uint64_t seed)
     struct machine *runner = start(seed);
     for (unsigned round = 0; round < ROUNDS; round++) {
         w.stop_steps = below(2) ? below(200) : 0;
+        if (!below(3)) upgrade_parts(runner, round + 1);
+        if (below(2)) copy_parts(&w.machines[below(MACHINES)]);
         if (!below(3)) assert_int_equal(order(KV_SERVICE_MOVE, next_to(runner)), 0);
         for (unsigned faults = 1 + below(3); faults; faults--) {
             inject_fault(below(4) ? runner : next_to(runner));
@@ -583,6 +636,7 @@ static void test_stop_outlasts_a_swap_of_volumes(void **state)
     w.volume = w.reply.attr.ino;
     run_for(15000);
     expect_state(KV_SERVICE_STOPPED, MACHINES);
+    assert_true(slice_eq(record().description.parts, slice_str(w.parts)));
     assert_int_equal(tool((struct kv_op){.code = KV_SERVICE_ORDER, .ino = former, .mode = KV_SERVICE_START}), -ESRCH);
     assert_int_equal(order(KV_SERVICE_START, NULL), 0);
     await_service(NULL, 10000);
@@ -645,6 +699,162 @@ static void test_unfinished_add_is_down(void **state)
     finish();
 }
 
+/* ---- the description, links, checks and drains ---- */
+
+static int set_description(const char *settings, uint32_t mode)
+{
+    return tool((struct kv_op){.code = KV_SERVICE_DESCRIBE,
+                               .ino = w.volume,
+                               .name = slice_str(settings),
+                               .data = slice_str(w.parts),
+                               .mode = mode});
+}
+
+static void expect_difference(const struct machine *m, const char *text)
+{
+    const struct kv_service service = record();
+    assert_true(slice_eq(kv_service_find(&service, id_of(m))->difference, slice_str(text)));
+}
+
+static void test_machine_with_old_parts_does_not_take_over(void **state)
+{
+    struct machine *runner = start(13), *next = next_to(runner);
+    upgrade_parts(runner, 1);
+    expect_difference(runner, "");
+    expect_difference(next, "lacks part db@1, and has part db@0");
+    power_off(runner);
+    run_for(SETTLE_MS);
+    expect_state(KV_SERVICE_DOWN, MACHINES - 1);
+    copy_parts(next);
+    assert_ptr_equal(await_service(NULL, 5000), next);
+    finish();
+}
+
+static void test_only_an_admin_changes_the_settings(void **state)
+{
+    struct machine *runner = start(14), *next = next_to(runner);
+    assert_int_equal(set_description("address 2\n", KV_SERVICE_UNLESS_DESCRIBED), -EEXIST);
+    assert_int_equal(set_description("", 0), -EINVAL);
+    assert_int_equal(set_description("address 2\n", 0), 0);
+    strcpy(next->address, "address 2\n");
+    const struct kv_service_description forged = {slice_str("address 2\n"), slice_str("part forged\n")};
+    assert_int_equal(report((struct kv_service_machine){.id = 100, .has_details = true, .description = forged}), 0);
+    run_for(30000);
+    assert_ptr_equal(answering(), runner);
+    expect_difference(runner, "lacks address 2, and has address 1");
+    expect_difference(next, "");
+    power_off(runner);
+    assert_ptr_equal(await_service(runner, TAKEOVER_MS), next);
+    finish();
+}
+
+static void test_cluster_of_previous_release_has_no_details(void **state)
+{
+    struct machine *runner = start_at(15, LEVEL_FLOOR);
+    assert_false(record().has_details);
+    assert_int_equal(report((struct kv_service_machine){.id = 100, .has_details = true}), -EINVAL);
+    assert_int_equal(order(KV_SERVICE_DRAIN, runner), -EINVAL);
+    assert_int_equal(set_description("address 2\n", 0), -EOPNOTSUPP);
+    power_off(runner);
+    await_service(runner, TAKEOVER_MS);
+    finish();
+}
+
+static void test_dead_link_moves_it_only_to_a_better_machine(void **state)
+{
+    struct machine *runner = start(16), *spare = next_to(runner);
+    runner->state.dead_link = "it has no link";
+    run_for(5000);
+    runner->state.dead_link = NULL;
+    run_for(20000);
+    assert_ptr_equal(answering(), runner);
+
+    for (struct machine *m = w.machines; m < w.machines + MACHINES; m++) m->state.dead_link = "it has no link";
+    run_for(60000);
+    assert_ptr_equal(answering(), runner);
+    assert_int_equal(runner->starts, 1);
+    const struct kv_service service = record();
+    assert_true(slice_eq(kv_service_runner(&service)->fault, slice_str("it has no link")));
+    spare->state.dead_link = NULL;
+    assert_ptr_equal(await_service(runner, 5000), spare);
+    finish();
+}
+
+static void test_hung_service_is_killed_and_moves_each_time(void **state)
+{
+    struct machine *runner = start(17);
+    for (unsigned hangs = 1; hangs <= MACHINES + 1; hangs++) {
+        const unsigned kills = totals.kills;
+        run_for(2 * CHECK_MS);
+        runner->is_hung = true;
+        run_for(2 * CHECK_MS);
+        expect_state(KV_SERVICE_RUNNING, MACHINES);
+        runner = await_service(runner, 30000);
+        assert_int_equal(totals.kills, kills + 1);
+    }
+    finish();
+}
+
+static void test_check_that_fails_everywhere_leaves_it_running(void **state)
+{
+    struct machine *first = start(18);
+    run_for(2 * CHECK_MS);
+    for (struct machine *m = w.machines; m < w.machines + MACHINES; m++) m->is_misjudged = true;
+    const struct machine *second = await_service(first, 30000);
+    run_for(240000); /* It may be recovering. */
+    assert_ptr_equal(answering(), second);
+    run_for(900000);
+    for (struct machine *m = w.machines; m < w.machines + MACHINES; m++) assert_int_equal(m->starts, 1);
+    const struct kv_service service = record();
+    assert_true(slice_eq(kv_service_runner(&service)->fault, slice_str("its check fails")));
+    finish();
+}
+
+static void test_outage_is_no_failed_check(void **state)
+{
+    struct machine *runner = start(19);
+    run_for(2 * CHECK_MS);
+    sim_end_all(w.cluster, SIM_POWER_CUT);
+    runner->is_misjudged = true;
+    run_for(60000);
+    sim_start_all(w.cluster);
+    await_service(NULL, 20000);
+    run_for(CHECK_MS);
+    runner->is_misjudged = false;
+    run_for(30000);
+    assert_ptr_equal(answering(), runner);
+    assert_int_equal(runner->starts, 1);
+    finish();
+}
+
+static void test_drain_lasts_until_it_is_undone(void **state)
+{
+    struct machine *drained = start(20);
+    assert_int_equal(order(KV_SERVICE_DRAIN, drained), 0);
+    await_service(drained, 5000);
+    for (struct machine *m = w.machines; m < w.machines + MACHINES; m++) power_off(m);
+    boot(drained);
+    run_for(SETTLE_MS);
+    expect_state(KV_SERVICE_DOWN, 1);
+    assert_int_equal(drained->starts, 1);
+    assert_int_equal(order(KV_SERVICE_UNDRAIN, drained), 0);
+    await_service(NULL, 5000);
+
+    /* The last machine keeps the service. */
+    assert_int_equal(order(KV_SERVICE_DRAIN, drained), 0);
+    run_for(30000);
+    assert_ptr_equal(answering(), drained);
+    finish();
+}
+
+static void test_only_frequent_failures_move_it(void **state)
+{
+    struct contender_strikes rare = {0}, frequent = {.failures = 7};
+    for (uint64_t n = 1; n < 10; n++) assert_false(contender_keeps_failing(&rare, n, n * 601 * NS_PER_S));
+    for (uint64_t n = 0; n <= 3; n++)
+        assert_int_equal(contender_keeps_failing(&frequent, 7 + n, n * 599 * NS_PER_S), n == 3);
+}
+
 int main(void)
 {
     cmocka_set_test_filter(getenv("QFS_ONLY"));
@@ -662,6 +872,15 @@ int main(void)
         cmocka_unit_test(test_bad_reports_change_nothing),
         cmocka_unit_test(test_foreign_mount_makes_the_service_missing),
         cmocka_unit_test(test_unfinished_add_is_down),
+        cmocka_unit_test(test_machine_with_old_parts_does_not_take_over),
+        cmocka_unit_test(test_only_an_admin_changes_the_settings),
+        cmocka_unit_test(test_cluster_of_previous_release_has_no_details),
+        cmocka_unit_test(test_dead_link_moves_it_only_to_a_better_machine),
+        cmocka_unit_test(test_hung_service_is_killed_and_moves_each_time),
+        cmocka_unit_test(test_check_that_fails_everywhere_leaves_it_running),
+        cmocka_unit_test(test_outage_is_no_failed_check),
+        cmocka_unit_test(test_drain_lasts_until_it_is_undone),
+        cmocka_unit_test(test_only_frequent_failures_move_it),
         cmocka_unit_test(test_one_machine_answers_under_faults),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -82,7 +82,7 @@ power_off 2
 boot 2
 expect 0 '^running$' on 2 "timeout 60 systemctl is-system-running --wait"
 expect 0 "No space" on 2 "cat /run/early"
-for name in postgresql "${unit[@]}"; do expect 1 dependency on 2 "systemctl start $name"; done
+for name in postgresql "${unit[@]}"; do expect 3 inactive on 2 "systemctl start $name; systemctl is-active $name"; done
 expect 1 "No space" on 2 "touch /var/lib/redis/dump.rdb"
 on 2 "dpkg-reconfigure -f noninteractive redis-server postgresql-common >/dev/null 2>&1"
 ip link set vb-host2 nomaster

@@ -21,7 +21,7 @@ FOLDERS = {
     "admin/monitor": "base raft fs kv util io admin/client",
     "admin/service": "base raft fs kv util io admin/client admin/hold admin/monitor",
     "admin/change": "base raft kv admin/client admin/monitor",
-    "admin/setup": "base raft fs kv util io mount admin/change admin/client admin/monitor",
+    "admin/setup": "base raft fs kv util io mount admin/change admin/client admin/monitor admin/service",
     "admin/recover": "base raft fs kv util io admin/backup admin/client admin/setup",
     "admin/standby": "base raft fs kv util io admin/client admin/setup admin/standby/transfer",
     "daemon": "base raft fs kv util io mount admin/client admin/hold admin/monitor admin/service",
@@ -58,7 +58,7 @@ PUBLIC = ("admin/backup/undelete/choice.h admin/backup/undelete/mounted.h admin/
           "fs/snapshots/delta.h fs/snapshots/dry_run.h fs/snapshots/narrowed.h fs/snapshots/omitted.h "
           "fs/snapshots/withdrawn.h "
           "fs/varint.h io/disk/store.h io/library.h io/net/warn.h io/sha256.h io/tls/authority.h kv/enroll.h "
-          "kv/contender.h kv/exclusive.h kv/pid_lock.h kv/service.h "
+          "kv/contender.h kv/exclusive.h kv/pid_lock.h kv/proto/service.h "
           "kv/gateway/gateway.h kv/handover.h kv/lock_use.h kv/offline.h kv/path.h kv/promise.h kv/proto/close.h "
           "kv/proto/changes.h kv/proto/compression.h kv/proto/file_effect.h kv/proto/kept.h kv/proto/limits.h "
           "kv/proto/first_schedule.h kv/proto/last_day.h kv/proto/quota.h kv/proto/repack.h kv/proto/unscheduled.h "
@@ -96,7 +96,7 @@ SUBFOLDERS = {
     "kv/store": ". lock proto",
     "kv/client": ". proto",
     "kv/gateway": ". proto",
-    "kv/service": ".",
+    "kv/service": ". proto/service.h",
     "kv/space": ". proto store",
     "kv/server": ". lock proto space store",
     "mount/caller": ".",

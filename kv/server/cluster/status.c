@@ -1,4 +1,5 @@
 /* status.c - the facts of `quorumfs status`, as lines "key value". Keys are stable: tools and tests read them. */
+#include "base/scoped.h"
 #include "base/version.h"
 #include "kv/server/cluster/clients.h"
 #include "kv/server/data/defrag.h"
@@ -304,14 +305,12 @@ static void volume_use(struct kv_server *s, const struct fs_volume *v, struct bu
     hex_line(out, out->n > PATHS_BYTES_MAX ? (struct slice){0} : fs_volume_advice(&s->store->fs, v->id));
 }
 
-static void volume_service(const struct kv_server *s, uint64_t volume, struct buf *out)
+static void volume_service(const struct kv_server *s, uint64_t volume, bool has_details, struct buf *out)
 {
-    struct buf service = {0};
-    if (out->n <= PATHS_BYTES_MAX && kv__service_describe(s->store, volume, &service)) {
-        buf_printf(out, "volume_service.%" PRIu64 " 1 ", volume);
-        hex_line(out, buf_slice(&service));
-    }
-    buf_free(&service);
+    SCOPED_BUF service = {0};
+    if (out->n > PATHS_BYTES_MAX || !kv__service_describe(s->store, volume, has_details, &service)) return;
+    buf_printf(out, "volume_service%s.%" PRIu64 " 1 ", has_details ? "_details" : "", volume);
+    hex_line(out, buf_slice(&service));
 }
 
 static bool is_connected(void *server, uint64_t session) { return connection_of_mount(server, session) != NULL; }
@@ -350,7 +349,8 @@ static void volumes(struct kv_server *s, struct buf *out)
         bool has_keys = kv__entry_service_load(fs, v.id, &(struct kv__entry_service){0});
         if (has_keys && kv__entry_root_is_public(fs, v.id)) line(out, "volume_public.%" PRIu64 " 1", v.id);
         volume_use(s, &v, out);
-        volume_service(s, v.id, out);
+        volume_service(s, v.id, false, out);
+        volume_service(s, v.id, true, out);
     }
     buf_free(&path);
     buf_free(&key);

@@ -1,9 +1,10 @@
 /* services.c - see services.h. */
 #include "kv/store/locks/services.h"
 
+#include "base/scoped.h"
 #include "kv/lock/rows.h"
 #include "kv/path.h"
-#include "kv/service.h"
+#include "kv/proto/service.h"
 #include "kv/store/locks/exclusive.h"
 
 /* The record borrows from the map. */
@@ -17,13 +18,13 @@ static struct kv_service load(const struct kv__store *st, uint64_t volume)
 
 void kv__service_forget(struct kv__store *st, uint64_t volume) { omap_del(st->map, ROW_KEY(ROW_SERVICE, volume)); }
 
-static void save(struct kv__store *st, const struct kv_service *service)
+static void save(struct kv__store *st, struct kv_service *service)
 {
-    struct buf row = {0};
+    SCOPED_BUF row = {0};
     if (!service->count) return kv__service_forget(st, service->volume);
+    service->has_details = st->level >= LEVEL_0_15;
     kv_service_encode(service, &row);
     omap_put(st->map, ROW_KEY(ROW_SERVICE, service->volume), buf_slice(&row));
-    buf_free(&row);
 }
 
 static bool is_present(const struct kv__store *st, const struct kv_service_machine *m)
@@ -77,44 +78,72 @@ static void insert_by_host(struct kv_service *service, const struct kv_service_m
     service->machines[at] = *machine;
 }
 
-/* A machine follows a path. If another volume has got that path, the machine leaves its former record. Returns
- * whether the service was stopped there. */
-static bool leave_former_volume(struct kv__store *st, uint64_t machine)
+/* A machine follows a path. If another volume has got that path, the machine leaves its former record. `copy` gets
+ * that record as it was. */
+static void leave_former_volume(struct kv__store *st, uint64_t machine, struct buf *copy)
 {
     for (struct fs_volume volume = {0}; fs_volume_next(&st->fs, volume.id, &volume);) {
         struct kv_service former = load(st, volume.id);
         const struct kv_service_machine *m = kv_service_find(&former, machine);
         if (!m || kv_machine_is_active(m) || m->session > st->cur.id) continue;
+        kv_service_encode(&former, copy);
         if (former.preferred == machine) former.preferred = 0;
         former.count--;
         for (size_t i = (size_t)(m - former.machines); i < former.count; i++)
             former.machines[i] = former.machines[i + 1];
-        save(st, &former);
-        return former.is_stopped;
+        return save(st, &former);
+    }
+}
+
+static bool host_is_drained(const struct kv__store *st, struct slice host)
+{
+    for (struct fs_volume volume = {0}; fs_volume_next(&st->fs, volume.id, &volume);) {
+        const struct kv_service other = load(st, volume.id);
+        for (unsigned i = 0; i < other.count; i++)
+            if (other.machines[i].is_drained && slice_eq(other.machines[i].host, host)) return true;
     }
     return false;
 }
 
-static int report(struct kv__store *st, struct kv_service *service, const struct kv_op *op)
+/* A new record continues the former one of its first machine, and then borrows from `copy`. */
+static void admit(struct kv__store *st, struct kv_service *service, uint64_t machine, struct buf *copy)
+{
+    struct kv_service former;
+    leave_former_volume(st, machine, copy);
+    *service = load(st, service->volume); /* The map has changed. */
+    if (service->count || !copy->n) return;
+    check(kv_service_decode(buf_slice(copy), &former));
+    service->is_stopped = former.is_stopped;
+    service->description = former.description;
+}
+
+/* An admin may have changed the settings since the sender has read them. */
+static void follow_parts(struct kv_service *service, const struct kv_service_machine *sender)
+{
+    const struct slice settings = service->description.settings;
+    if (sender->holder && settings.n && slice_eq(settings, sender->description.settings))
+        service->description.parts = sender->description.parts;
+}
+
+static int report(struct kv__store *st, struct kv_service *service, const struct kv_op *op, struct buf *scratch)
 {
     struct kv_service_machine sender, before = {0};
     if (!kv_service_machine_decode(op->data, &sender) || !op->name.n || op->name.n > KV_SERVICE_TEXT_MAX)
         return -EINVAL;
+    if (sender.has_details && st->level < LEVEL_0_15) return -EINVAL;
     if (kv_service_find(service, sender.id)) before = *kv_service_find(service, sender.id);
     /* A report may be late: another mount has the volume by now, or another process speaks for the machine. */
     if (sender.holder && sender.holder != kv__exclusive_holder(st, service->volume)) return -ESTALE;
     if (before.session > st->cur.id) return -ESTALE;
 
-    if (!before.id && service->count < KV_SERVICE_MACHINES_MAX) {
-        const bool was_stopped = leave_former_volume(st, sender.id);
-        *service = load(st, service->volume); /* The map has changed. */
-        if (!service->count) service->is_stopped = was_stopped;
-    }
+    sender.is_drained = before.id ? before.is_drained : st->level >= LEVEL_0_15 && host_is_drained(st, sender.host);
+    if (!before.id && service->count < KV_SERVICE_MACHINES_MAX) admit(st, service, sender.id, scratch);
     if (!service->count) service->founder = st->cur.id;
     sender.session = st->cur.id;
     if (!sender.reason.n) sender.reason = before.reason;
     const bool starts = sender.holder && sender.holder != before.holder;
-    const bool declines = sender.has_failed || sender.state == KV_MACHINE_REMOVED;
+    const bool declines =
+        sender.has_failed || sender.state == KV_MACHINE_REMOVED || sender.difference.n || sender.fault.n;
     if (starts || (declines && service->preferred == sender.id)) service->preferred = 0;
     make_room(st, service, &sender);
     if (sender.state == KV_MACHINE_REMOVED) return 0;
@@ -122,19 +151,48 @@ static int report(struct kv__store *st, struct kv_service *service, const struct
     /* The sender has waited for its predecessors. */
     if (sender.state == KV_MACHINE_RUNNING) end_activity(service);
     insert_by_host(service, &sender);
+    follow_parts(service, &sender);
     service->name = op->name;
     return 0;
 }
 
-static int order(struct kv_service *service, const struct kv_op *op)
+/* All machines then try again at once. */
+static void count_order(struct kv_service *service)
 {
+    service->orders++;
+    for (unsigned i = 0; i < service->count; i++) service->machines[i].has_failed = false;
+}
+
+static int drain(struct kv_service *service, uint64_t machine, bool is_drained)
+{
+    const struct kv_service_machine *m = kv_service_find(service, machine);
+    if (!m) return -ESRCH;
+    service->machines[m - service->machines].is_drained = is_drained;
+    if (is_drained && service->preferred == machine) service->preferred = 0;
+    if (is_drained && kv_machine_is_active(m)) count_order(service);
+    return 0;
+}
+
+static int set_description(struct kv_service *service, const struct kv_op *op)
+{
+    if (!op->name.n || max_u64(op->name.n, op->data.n) > KV_SERVICE_LINES_MAX || op->mode > KV_SERVICE_UNLESS_DESCRIBED)
+        return -EINVAL;
+    if (!service->count) return -ESRCH;
+    if (op->mode && service->description.settings.n) return -EEXIST;
+    service->description = (struct kv_service_description){op->name, op->data};
+    return 0;
+}
+
+static int order(const struct kv__store *st, struct kv_service *service, const struct kv_op *op)
+{
+    if ((op->mode == KV_SERVICE_DRAIN || op->mode == KV_SERVICE_UNDRAIN) && st->level >= LEVEL_0_15)
+        return drain(service, op->off, op->mode == KV_SERVICE_DRAIN);
     const bool moves = op->mode == KV_SERVICE_MOVE;
     if (op->mode < KV_SERVICE_START || op->mode > KV_SERVICE_MOVE) return -EINVAL;
     if (!service->count || (moves && (service->is_stopped || !kv_service_find(service, op->off)))) return -ESRCH;
     service->is_stopped = op->mode == KV_SERVICE_STOP;
     service->preferred = moves ? op->off : 0;
-    service->orders++;
-    for (unsigned i = 0; i < service->count; i++) service->machines[i].has_failed = false;
+    count_order(service);
     return 0;
 }
 
@@ -143,7 +201,10 @@ int kv__services_exec(struct kv__store *st, const struct kv_op *op)
     if (st->level < LEVEL_0_14) return -EOPNOTSUPP;
     if (!fs_volume_get(&st->fs, op->ino, &(struct fs_volume){0})) return -ENODEV;
     struct kv_service service = load(st, op->ino);
-    const int err = op->code == KV_SERVICE_REPORT ? report(st, &service, op) : order(&service, op);
+    SCOPED_BUF scratch = {0};
+    const int err = op->code == KV_SERVICE_REPORT  ? report(st, &service, op, &scratch)
+                    : op->code == KV_SERVICE_ORDER ? order(st, &service, op)
+                                                   : set_description(&service, op);
     if (!err) save(st, &service);
     return err;
 }
@@ -159,14 +220,15 @@ static void describe_holder(const struct kv__store *st, const struct kv__session
     if (!holder->dormant && st->cb.promise_ns) service->promise_ns = st->cb.promise_ns(st->cb.arg, holder->id);
 }
 
-static void describe(const struct kv__store *st, const struct kv_service *record, struct buf *out)
+static void describe(const struct kv__store *st, const struct kv_service *record, bool has_details, struct buf *out)
 {
     struct kv_service copy = *record, *service = &copy;
     struct kv__session holder;
     struct fs_volume volume = {0};
-    struct buf key = {0};
+    SCOPED_BUF key = {0};
     fs_volume_get(&st->fs, service->volume, &volume);
     fs_volume_label(&st->fs, service->volume, &key);
+    service->has_details = has_details;
     service->key = buf_slice(&key);
     service->is_unfinished = volume.unfinished;
     service->is_standby = st->site != KV_SITE_PRIMARY;
@@ -175,13 +237,12 @@ static void describe(const struct kv__store *st, const struct kv_service *record
     for (unsigned i = 0; i < service->count; i++)
         if (!is_present(st, &service->machines[i])) service->machines[i].session = 0;
     kv_service_encode(service, out);
-    buf_free(&key);
 }
 
-bool kv__service_describe(const struct kv__store *st, uint64_t volume, struct buf *out)
+bool kv__service_describe(const struct kv__store *st, uint64_t volume, bool has_details, struct buf *out)
 {
     struct kv_service service = load(st, volume);
-    if (service.count) describe(st, &service, out);
+    if (service.count) describe(st, &service, has_details, out);
     return service.count != 0;
 }
 
@@ -202,11 +263,11 @@ int kv__services_list(const struct kv__store *st, const struct kv_op *op, struct
     if (op->name.n) {
         struct kv_service service = load(st, volume_around(&st->fs, op->name));
         if (!service.volume) return -ENODEV;
-        describe(st, &service, &res->data);
+        describe(st, &service, op->code == KV_SERVICE_SHOW, &res->data);
     }
     struct fs_volume volume = {.id = op->ino};
     while (!op->name.n && res->data.n < KV_PAGE_MAX / 32 && fs_volume_next(&st->fs, volume.id, &volume))
-        kv__service_describe(st, volume.id, &res->data);
+        kv__service_describe(st, volume.id, op->code == KV_SERVICE_SHOW, &res->data);
     res->reply.data = buf_slice(&res->data);
     return 0;
 }

@@ -50,7 +50,7 @@ start_manager() {
         ln -s system /etc/systemd/user"
     in_background "$1" "systemd$1" "for group in ${groups[*]}; do mkdir \$group/$1; echo \$\$ >\$group/$1/cgroup.procs; done
         echo \$\$ >$WORK/manager$1
-        export XDG_RUNTIME_DIR=/run XDG_CONFIG_HOME=/etc SYSTEMD_LOG_TARGET=console PATH=$WORK/bin:\$PATH
+        export XDG_RUNTIME_DIR=/run XDG_CONFIG_HOME=/etc XDG_DATA_HOME=/var/lib SYSTEMD_LOG_TARGET=console PATH=$WORK/bin:\$PATH
         export SYSTEMD_UNIT_PATH=/etc/systemd/user:/run/systemd/system:/run/systemd/generator:$WORK/units
         export SYSTEMD_GENERATOR_PATH=$WORK/generators SYSTEMD_ENVIRONMENT_GENERATOR_PATH=/none QUORUMFS_NODE_CONF=/none
         exec unshare --pid --ipc --fork --kill-child --mount-proc sh -c '/lib/systemd/systemd --user & wait'"

@@ -71,7 +71,8 @@ within_machine 1 "systemctl start quorumfs-volume@db; quorumfs service add vm vm
 until_ok 60 sql 1 'create table t as select generate_series(1, 100) n'
 until_ok 60 counts_to 10
 within_machine 2 "systemctl start quorumfs-volume@db; quorumfs service add vm vm.service"
-expect 1 'dependency' within_machine 2 "systemctl start db"
+within_machine 2 "systemctl start db"
+is_stopped 2 db
 
 say "they continue through a crash of the mount process"
 within_machine 1 'sync /srv/db; kill -9 $(cat /run/quorumfs-volume/db/mount.pid)'

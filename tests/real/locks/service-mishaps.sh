@@ -12,7 +12,6 @@ q() { on 3 "quorumfs $(printf '%q ' "$@")"; }
 install_units "$TOP/packaging"
 printf '%s\n' '[Service]' WorkingDirectory=/srv/db 'ExecStartPre=test ! -e /run/broken' 'ExecStart=sleep infinity' >units/db.service
 printf '%s\n' '[Service]' 'ExecStart=sleep infinity' >units/other.service
-printf '%s\n' '[Socket]' ListenStream=/run/db.sock >units/db.socket
 for n in 1 2; do
     start_manager $n
     on $n "mkdir -m 700 /srv/db; echo local$n >/srv/db/rows"
@@ -30,7 +29,6 @@ mail() { on 3 ': >/run/mail; quorumfs notify; cat /run/mail'; }
 on 3 "echo \"NOTIFY='cat >/run/mail'\" >>/etc/quorumfs/node.conf"
 
 say "nothing writes to the local files during the copy"
-expect 1 "db.socket starts db.service, which is no part of it" within_machine 1 "quorumfs service add db db.socket"
 expect 1 "can still write to /srv/db" within_machine 1 "exec 3>>/srv/db/rows; $ADD"
 within_machine 1 "quorumfs service remove db; systemctl start db"
 on 1 "mkdir -p /mnt/quorumfs/plain/file"

@@ -108,7 +108,8 @@ expect 0 '^"running"$' on 3 "curl -s 127.0.0.1:7180/status.json | jq '.services[
 expect 1 "already belongs to quorumfs-volume@db" within_machine 1 "quorumfs service add other app"
 
 say "nothing happens under it"
-expect 1 "dependency" within_machine 2 "systemctl start '$PART'"
+within_machine 2 "systemctl start '$PART'"
+is_stopped 2 "'$PART'"
 expect 1 "No space" within_machine 2 "chown nobody /var/lib/app; echo stray >/var/lib/app/rows"
 on 3 "mkdir /mnt/fast; quorumfs mount -o writeback $C /mnt/fast; touch /mnt/fast/file /mnt/fast/apps/file"
 for point in /mnt/quorumfs /mnt/fast; do

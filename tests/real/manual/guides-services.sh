@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # limit: 600
-# The guide to services works as written, with Debian's PostgreSQL and its units. The rows of the first machine move with
-# the service, and the rollback removes a later one.
+# The guides to services and their maintenance work as written, with Debian's PostgreSQL and its units. The rows of the first
+# machine move with the service, and the rollback removes a later one.
 # shellcheck source=tests/real/lib/managers.sh
 . "$TOP/tests/real/lib/managers.sh"
 installed pg_createcluster
@@ -26,6 +26,7 @@ sql() { on "$1" "runuser -u postgres -- psql -XAtq -v ON_ERROR_STOP=1 -c '$2'"; 
 sql 1 'create table t as select 1 as n'
 guide "Prepare each machine" "Add the service" "Check the result"
 expect 0 '^1$' sql 2 'table t'
+python3 "$TOP/tests/real/lib/guide.py" "$TOP/docs/guides/service-maintenance.md"
 guide "Take a snapshot"
 sql 2 'insert into t values (2)'
 guide "Return to the snapshot" "Take a machine out"

@@ -1,16 +1,16 @@
 #!/usr/bin/env bash
 # limit: 900
-# release: 0.13.0
+# release: 0.14.0
 # Three machines that follow SERVICES.md of the previous release are upgraded one at a time, under its PostgreSQL, a writer
-# in a Docker volume, and a standby. Nothing restarts or is lost. Old and new contenders hand the service to each other, and
-# the new commands are refused with the name of the member or the contender that remains.
+# in a Docker volume, and a standby. Nothing restarts or is lost. The service gets its description from the machine that
+# runs it, old and new contenders hand it to each other, and the new commands are refused while something old remains.
 # shellcheck disable=SC2016 # The scripts for `on` are expanded on the machines.
 # shellcheck source=tests/real/lib/managers.sh
 . "$TOP/tests/real/lib/managers.sh"
 HOSTS=4 ROOT=/mnt/quorumfs BIN=/usr/lib/postgresql/15/bin
 installed $BIN/postgres curl
-OLD=$("$TOP/tests/real/old/build.sh" 0.13.0)
-git -C "$TOP" archive 9bd8a3bcbaab98a96931bec2e591d29dd7342ef8 packaging | tar -x || skip "0.13.0 is not in the git history"
+OLD=$("$TOP/tests/real/old/build.sh" 0.14.0)
+git -C "$TOP" archive 3a0ffabf packaging | tar -x || skip "0.14.0 is not in the git history"
 power_on_with_release "$OLD"
 form_cluster >/dev/null 2>&1
 
@@ -37,18 +37,22 @@ on 4 "quorumfs init --standby $(on 1 'quorumfs token create --standby')"
 install_units "$WORK/packaging"
 printf '%s\n' '[Service]' Type=notify User=postgres 'ExecStartPre=rm -f /srv/db/data/postmaster.pid' \
     "ExecStart=$BIN/postgres -D /srv/db/data -p 5433 -B 64" KillMode=mixed KillSignal=SIGINT TimeoutStartSec=infinity \
-    '[Install]' WantedBy=quorumfs-volume@db.target >db.service
+    >units/db.service
+printf '%s\n' '[Timer]' OnCalendar=2099-01-01 >units/dump.timer
+printf '%s\n' '[Service]' Type=oneshot "ExecStart=sh -c 'echo >>$WORK/dumps'" >units/dump.service
 on 1 "quorumfs volume create $ROOT/db --exclusive --no-scheduled-snapshots; install -d -o postgres -m 700 $ROOT/db/data
     mkdir /mnt/fast; quorumfs mount -o writeback /etc/quorumfs /mnt/fast; cd /
     runuser -u postgres -- $BIN/initdb --no-locale --wal-segsize 1 /mnt/fast/db/data >/dev/null; umount /mnt/fast"
-# set_up HOST [SETTINGS]
+# set_up HOST [PROGRAM]
 set_up() {
     on "$1" "install -d -o postgres /run/postgresql"
     start_manager "$1"
-    within_machine "$1" "cp $WORK/db.service /etc/systemd/system; mkdir /etc/systemd/system/quorumfs-volume@db.service.d
-        printf '[Service]\nEnvironment=OPTIONS=writeback\n${2:-}\n' >/etc/systemd/system/quorumfs-volume@db.service.d/override.conf
-        systemctl enable --quiet db; systemctl enable --quiet --now quorumfs-volume@db"
+    [ $# = 1 ] || within_machine "$1" "mkdir /etc/systemd/system/quorumfs-volume@db.service.d; cd /etc/systemd/system/quorumfs-volume@db.service.d
+        printf '[Service]\nExecStart=\nExecStart=$2 service contend db\n' >old.conf"
+    within_machine "$1" "${2:-quorumfs} service add db db dump.timer dump -o writeback ${ADDRESS-}"
 }
+ADDRESS="--address 10.77.0.50/24 --address fd77::50/64"
+for n in 1 2 3; do on $n "ip address add fd77::$n/64 dev eth0 nodad"; done
 sql() { within_machine "$1" "runuser -u postgres -- psql -XAtq -v ON_ERROR_STOP=1 -p 5433 -c '$2'"; }
 set_up 1
 until_ok 60 sql 1 'create table t (n serial)'
@@ -73,15 +77,16 @@ upgrade_member() {
     on "$1" "sh $TOP/packaging/upgrade-mounts" 2>complaints
     [ ! -s complaints ] || die "$(cat complaints)"
 }
-# As the package does, this restarts only a contender that waits.
+# As the package does, this restarts a contender that waits, and has the other one replace its program.
 upgrade_units() {
-    within_machine "$1" "systemctl daemon-reload; [ -e /run/quorumfs-volume/db/held ] || systemctl restart quorumfs-volume@db"
+    within_machine "$1" 'systemctl daemon-reload; [ -e /run/quorumfs-volume/db/held ] || exec systemctl restart quorumfs-volume@db
+        pid=$(systemctl show -P MainPID quorumfs-volume@db); kill -HUP $pid
+        until [ /proc/$pid/exe -ef /usr/bin/quorumfs ]; do sleep 0.1; done'
 }
 copy_to_standby "$OLD"
 
 unpack "$QFS"
 install_units "$TOP/packaging"
-rm packaging/hold-volume
 upgrade_member 1
 upgrade_units 1
 within_machine 1 "quorumfs mount --upgrade /srv/db"
@@ -90,41 +95,38 @@ upgrade_units 2
 both_progress 1
 [ "$(sql 1 'select pg_postmaster_start_time()')" = "$started" ] || die "PostgreSQL has restarted"
 
-say "the new commands name the member that remains"
-has_level 1 0.13.0
-for command in list "stop db" "start db" "move db --to host2"; do
-    expect 1 "0.14.0 on every member; upgrade or start node 3 \(host3\)$" on 2 "quorumfs service $command"
-done
-expect 1 "node 3" within_machine 2 "quorumfs service add db db"
+say "the new commands are refused while a member remains"
+has_level 1 0.14.0
+expect 1 "0.15.0 on every member" on 2 "quorumfs service drain host2"
+expect 1 "0.15.0 on every member" within_machine 2 "quorumfs service add db --mountpoint /srv/db --mountpoint /srv/more"
+expect 0 "^db runs on host1$" within_machine 2 "quorumfs service add db db dump.timer dump"
 
-say "a new contender takes the service from an old one, and keeps it while the level rises"
-within_machine 1 'grep -q hold-volume /proc/$(systemctl show -P MainPID quorumfs-volume@db)/cmdline'
-expect 0 "^/db is now held by host2:/srv/db" within_machine 1 "quorumfs service move db"
-both_progress 2
-started=$(sql 2 'select pg_postmaster_start_time()')
+say "the service keeps running while the level rises, and gets its description"
 on 3 'p=$(cat /run/plugin.pid); kill $p; tail --pid $p -s 0.1 -f /dev/null'
 upgrade_member 3
 start_plugin
-until_ok 60 has_level 1 0.14.0
+until_ok 60 has_level 1 0.15.0
 lists() { on 1 "quorumfs service list" | tr -d '\n' | grep -E "$1"; }
-until_ok 60 lists "running on host2  host1: waiting  host2: running$"
+until_ok 60 lists "running on host1  host1: running  host2: waiting  Description.*unit db.service.*triggered dump.service"
+both_progress 1
+[ "$(sql 1 'select pg_postmaster_start_time()')" = "$started" ] || die "PostgreSQL has restarted"
+within_machine 2 "systemctl start db"
+is_stopped 2 db
+dumps=$(wc -l <dumps)
+expect 0 "^db runs on host2$" on 3 "$OLD service move db"
+refute on 1 "ip address | grep -E '10.77.0.50|fd77::50'"
 both_progress 2
-[ "$(sql 2 'select pg_postmaster_start_time()')" = "$started" ] || die "PostgreSQL has restarted"
+[ "$(wc -l <dumps)" = "$dumps" ] || die "the move has run the timer's job"
+expect 0 "running" on 3 "$OLD status --check; $OLD service list"
 copy_to_standby "$OLD"
 
-say "the orders name a contender of 0.13.0 that has taken the volume, and their advice helps"
-git -C "$TOP" show 9bd8a3bcbaab98a96931bec2e591d29dd7342ef8:packaging/hold-volume | install /dev/stdin packaging/hold-volume
+say "a contender of 0.14.0 still takes its turn, but cannot be drained"
 install -D "$OLD" old/quorumfs
-set_up 3 "ExecStart=\nExecStart=env PATH=$WORK/old:$WORK/bin:/usr/sbin:/usr/bin $WORK/packaging/hold-volume %%i"
-until_ok 60 on 1 "quorumfs status | grep host3:/srv/db"
-expect 1 "held by 'host3:/srv/db', which takes no orders" on 1 "quorumfs service stop db"
+set_up 3 "$WORK/old/quorumfs"
+on 1 "quorumfs service move db --to host3"
 both_progress 3
-for command in "start db" "move db --to host1"; do
-    expect 1 "held by 'host3:/srv/db'.*systemctl restart quorumfs-volume@db" on 1 "quorumfs service $command"
-done
-within_machine 3 "sed -i /ExecStart/d /etc/systemd/system/quorumfs-volume@db.service.d/override.conf; systemctl daemon-reload
-    systemctl restart quorumfs-volume@db"
-on 1 "quorumfs service start db; quorumfs service move db --to host1"
+expect 1 "0.15.0 on host3" on 1 "quorumfs service drain host3"
+on 1 "quorumfs service move db --to host1"
 both_progress 1
 touch stop
 wait $container || die "a write to the Docker volume has failed"
@@ -133,8 +135,8 @@ engine Unmount
 
 say "a planned switch waits for the service, which then starts at the other site with every row"
 on 4 "systemctl restart quorumfs.service; sh $TOP/packaging/upgrade-mounts"
-until_ok 60 has_level 4 0.14.0
-set_up 4
+until_ok 60 has_level 4 0.15.0
+ADDRESS="" set_up 4
 expect 1 "quorumfs service stop /db" on 1 "quorumfs standby demote"
 on 1 "quorumfs service stop /db; quorumfs standby demote"
 on 4 "quorumfs standby promote"

@@ -13,7 +13,7 @@
 #include "kv/proto/protection.h"
 #include "kv/proto/quota.h"
 #include "kv/proto/unscheduled.h"
-#include "kv/service.h"
+#include "kv/proto/service.h"
 #include "kv/store/cluster/eras.h"
 #include "kv/store/identities/ownership.h"
 #include "kv/store/identities/tokens.h"
@@ -611,6 +611,8 @@ bool bounds_row(const struct scene *s, size_t number, struct row *out)
         {OP(SERVICE_REPORT, .ino = s->volume, .name = TEXT("db")), .prepare = describe_machine,
          .grows = {[VOLUMES] = VOLUME_LIMIT}},
         {OP(SERVICE_ORDER, .ino = s->volume, .mode = KV_SERVICE_STOP), .prepare = add_service},
+        {OP(SERVICE_DESCRIBE, .ino = s->volume, .name = TEXT("unit db.service\n")), .prepare = add_service},
+        {OP(SERVICE_SHOW), .prepare = add_service, .grows = {[VOLUMES] = VOLUME_LIMIT}},
         {OP(SERVICE_LIST), .prepare = add_service, .grows = {[VOLUMES] = VOLUME_LIMIT}},
         {OP(SERVICE_LIST, .name = TEXT("/volume/tree")), TOOL, "of a path", add_service},
         {OP(VOLUME_STATFS, .ino = s->volume)},

@@ -127,6 +127,13 @@ static void only_an_admin_destroys_history(void **state)
     assert_int_equal(run(admin, schedule), 0);
 }
 
+/* Root applies a description on each further machine. */
+static void only_an_admin_describes_a_service(void **state)
+{
+    const struct kv_op describe = {.code = KV_SERVICE_DESCRIBE, .ino = FS_ROOT_INO, .name = slice_str("unit a\n")};
+    assert_int_equal(run(connect_as("writer", ROLE_READ_WRITE), describe), -EACCES);
+}
+
 static int run_lock(struct kv_client *c, enum kv_code code, enum lock_action action, struct kv_lock lock)
 {
     struct buf record = {0};
@@ -252,6 +259,7 @@ int main(void)
         TEST(a_reader_changes_nothing),
         TEST(another_site_has_only_its_own_rights),
         TEST(only_an_admin_destroys_history),
+        TEST(only_an_admin_describes_a_service),
         TEST(a_reader_takes_only_shared_locks),
         TEST(a_reader_cannot_use_another_session),
         TEST(a_reader_keeps_its_session_with_a_new_leader),
