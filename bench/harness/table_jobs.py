@@ -34,6 +34,11 @@ EVENTS = """select moment(i) as ts,
     {'id': pick(i, 1, 90000), 'geo': {'country': 'c' || pick(i, 2, 60), 'city': 'town' || pick(i, 3, 900)}} as client,
     {'uri': '/item/' || pick(i, 4, 50000), 'agent': 'Mozilla/5.0 (X11; Linux)', 'tags': ['a', 'b']} as request,
     {'status': 200, 'ms': pick(i, 5, 2000)} as response"""
+SOME_TIME = "timestamp '1995-01-01 04:00' + to_days(pick(i, 4, 10950)::int) + to_seconds(pick(i, 5, 72000))"
+TIMES = f"""select 'user' || pick(i, 1, ROWS // 5) as usr, {SOME_TIME} as iso,
+    strftime(iso, '%d.%m.%Y %H:%M:%S') as local, 1 + pick(i, 3, 1e15) / 1e15::double * 999 as reading"""
+DAYS = "select strftime(date '2020-01-01' + i::int, '%d.%m.%Y') as since, 'season' || i % 4 as season"
+CODES = "select i || '.0' as id, 'kind' || i % 7 as kind"
 LINES = "header false, quote '', escape '', delimiter '\t'"
 # The rows of each input at full scale, their columns, and its format.
 INPUTS = {
@@ -44,6 +49,9 @@ INPUTS = {
     "wide.csv": (220_000, f"select 'town' || pick(i, 2, 100) as town, {WIDE}, money(i) as amount",
                  "header, force_quote *"),
     "events.jsonl": (440_000, EVENTS, "format json"),
+    "times.csv": (1_450_000, TIMES, "header"),
+    "days.csv": (2000, DAYS, "header"),
+    "codes.csv": (512_500, CODES, "header"),
     "tiny": (2_050_000, SALES + ", i // 400 as p", "header, partition_by p"),
 }
 MAPPER = """import sys
@@ -56,12 +64,16 @@ AWK_SUM = """awk '{ s[$1] += $2 } END { for (k in s) printf "%s\\t%.2f\\n", k, s
 CSV = "--input-format csv --header"
 table = "read_csv('{}', types = {{amount: 'decimal(9,2)'}})".format
 access = "read_csv('{}', delim = ' ', header = false, all_varchar = true)".format
+TIMED = ("read_csv('times.csv', header = true, auto_detect = false, timestampformat = '%d.%m.%Y %H:%M:%S', "
+         "columns = {usr: 'varchar', iso: 'varchar', local: 'timestamp', reading: 'double'}) group by 1")
+LOCAL = f"--input times.csv {CSV} --type 'local=time:%d.%m.%Y %H:%M:%S"
 
 
 class Job(NamedTuple):
     options: str
     peer: str  # a query, or ! and a shell command
     is_ordered: bool = False
+    is_rounded: bool = False  # The peer rounds the last column, so that is not compared.
 
 
 JOBS = {
@@ -86,6 +98,19 @@ JOBS = {
                       f"select town, sum(amount) from {table('tiny/*/*.csv')} group by 1"),
     "python-mapper": Job("--input sales.csv --input-format csv --map 'python3 map.py' --reduce sum",
                          f"!python3 map.py <sales.csv | {AWK_SUM} >out/part-0"),
+    "zoned-months": Job(f"{LOCAL}@Europe/Berlin' --by month:local", "select strftime(m, '%Y-%m'), n from (select "
+                        "date_trunc('month', timezone('UTC', timezone('Europe/Berlin', local))) m, "
+                        f"count(*) n from {TIMED})"),
+    "formatted-days": Job(f"{LOCAL}' --by day:local", f"select local::date, count(*) from {TIMED}"),
+    "first-and-last": Job(f"--input times.csv {CSV} --by usr --compute min:iso,max:iso",
+                          f"select usr, min(iso::timestamp), max(iso::timestamp) from {TIMED}"),
+    "long-floats": Job(f"--input times.csv {CSV} --by usr --compute sum:reading",
+                       f"select usr, sum(reading) from {TIMED}", is_rounded=True),
+    "date-join": Job(f"--app join --input sales.csv --with days.csv --on day=since {CSV} --type day=time "
+                     "--type since=time:%d.%m.%Y", f"select s.*, season from {table('sales.csv')} s join "
+                     "read_csv('days.csv', dateformat = '%d.%m.%Y') on day = since"),
+    "number-join": Job(f"--app join --input sales.csv --with codes.csv --on id {CSV} --type id=number",
+                       f"select s.*, kind from {table('sales.csv')} s join 'codes.csv' using (id)"),
 }
 ROWS = list(JOBS)
 
@@ -121,9 +146,11 @@ def processor_time(command: list[str]) -> float:
     return float(usage.ru_utime + usage.ru_stime)
 
 
-def digest(is_ordered: bool) -> int:
+def digest(job: Job) -> int:
     result = b"".join(part.read_bytes() for part in sorted(Path("out").glob("part-*")))
-    return zlib.crc32(result) if is_ordered else sum(map(zlib.crc32, result.splitlines()))
+    if job.is_ordered:
+        return zlib.crc32(result)
+    return sum(zlib.crc32(line.rpartition(b"\t")[0] if job.is_rounded else line) for line in result.splitlines())
 
 
 def compare(row: str, args: argparse.Namespace, settings: Settings) -> list[str]:
@@ -131,7 +158,7 @@ def compare(row: str, args: argparse.Namespace, settings: Settings) -> list[str]
     commands = [own_command(settings.build, job), peer_command(job)]
     if args.baseline:
         commands.append(own_command(args.baseline, job))
-    first = [(processor_time(command), digest(job.is_ordered)) for command in commands]
+    first = [(processor_time(command), digest(job)) for command in commands]
     if any(not result or result != first[0][1] for _, result in first):
         raise Failure(f"the results of {row} differ")
     later = [[processor_time(command) for command in commands] for _ in range(1, args.rounds or 3)]

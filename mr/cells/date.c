@@ -595,3 +595,68 @@ void mr__period_put(struct buf *out, enum mr_period period, int64_t minutes)
     to[strlen("0000-")] = 'W';
     store_pair(to + strlen("0000-W"), (uint32_t)((minutes / DAY_MINUTES - days_before(date.year, 1) - 1) / 7 + 1));
 }
+
+/* ---- packed times ---- */
+
+#define PACKED_FIRST_YEAR 1000
+enum { MONTH_AT = 5, DAY_AT = 8, HOUR_AT = 11, MINUTE_AT = 14, SECOND_AT = 17, FRACTION_AT = 20 };
+
+#define LAYOUT(clock)                                                                                                  \
+    {                                                                                                                  \
+        "####-##-##" clock, sizeof "####-##-##" clock - 1                                                              \
+    }
+static const struct layout {
+    char text[MR_PACKED_TIME_MAX - 1];
+    uint8_t length;
+} layouts[MR_TIME_LAYOUTS] = {LAYOUT(""),
+                              LAYOUT(" ##:##:##"),
+                              LAYOUT("T##:##:##"),
+                              LAYOUT("T##:##:##Z"),
+                              LAYOUT("T##:##:##+00:00"),
+                              LAYOUT(" ##:##:##.###"),
+                              LAYOUT("T##:##:##.###"),
+                              LAYOUT("T##:##:##.###Z"),
+                              LAYOUT(" ##:##:##.######"),
+                              LAYOUT("T##:##:##.######"),
+                              LAYOUT("T##:##:##.######Z"),
+                              LAYOUT(" ##:##"),
+                              LAYOUT("T##:##")};
+
+int mr__time_pack(struct slice cell, int64_t *packed)
+{
+    const struct layout *l = layouts;
+    while (l < layouts + MR_TIME_LAYOUTS && !mr__fits_layout(cell, slice_of(l->text, l->length))) l++;
+    if (l == layouts + MR_TIME_LAYOUTS) return -1;
+    int year = 100 * mr__two_digits(cell.p) + mr__two_digits(cell.p + 2), month = mr__two_digits(cell.p + MONTH_AT);
+    int day = mr__two_digits(cell.p + DAY_AT), hour = cell.n > HOUR_AT ? mr__two_digits(cell.p + HOUR_AT) : 0;
+    int minute = cell.n > MINUTE_AT ? mr__two_digits(cell.p + MINUTE_AT) : 0;
+    int second = cell.n > SECOND_AT ? mr__two_digits(cell.p + SECOND_AT) : 0, fraction = 0;
+    for (size_t at = FRACTION_AT; l->text[at] == '#'; at++) fraction = 10 * fraction + cell.p[at] - '0';
+    if (year < PACKED_FIRST_YEAR || year > 2999 || month > 12 || hour > 23 || minute > 59 || second > 59) return -1;
+    if (!month || !day || (day > 28 && mr__midnight(year, month, day) < 0)) return -1;
+    int64_t days = ((year - PACKED_FIRST_YEAR) * 16 + month) * 32 + day;
+    *packed = (((days * 32 + hour) * 64 + minute) * 64 + second) << 20 | fraction;
+    return (int)(l - layouts);
+}
+
+size_t mr__time_unpack(unsigned layout, int64_t packed, uint8_t *to)
+{
+    check(layout < MR_TIME_LAYOUTS);
+    const struct layout *l = &layouts[layout];
+    uint64_t seconds = (uint64_t)packed >> 20, days = seconds / 64 / 64 / 32;
+    uint32_t year = days / 32 / 16 % 2048 + PACKED_FIRST_YEAR, fraction = packed & ((1 << 20) - 1);
+    memcpy(to, l->text, sizeof l->text);
+    store_pair(to, year / 100);
+    store_pair(to + 2, year % 100);
+    store_pair(to + MONTH_AT, days / 32 % 16);
+    store_pair(to + DAY_AT, days % 32);
+    store_pair(to + HOUR_AT, seconds / 64 / 64 % 32);
+    store_pair(to + MINUTE_AT, seconds / 64 % 64);
+    store_pair(to + SECOND_AT, seconds % 64);
+    for (size_t at = l->length; at-- > FRACTION_AT;) {
+        if (to[at] != '#') continue;
+        to[at] = (uint8_t)('0' + fraction % 10);
+        fraction /= 10;
+    }
+    return l->length;
+}

@@ -59,6 +59,33 @@ static inline __int128 mr__time_instant(const struct mr_time *t)
     return (__int128)t->minutes * 60 * NS_PER_S + t->ns;
 }
 
+/* Returns true if the cell has a digit for each # of a layout, and otherwise its bytes. The layout is ASCII, and at
+ * least 8 bytes long. */
+static inline bool mr__fits_layout(struct slice cell, struct slice layout)
+{
+    const uint64_t ones = 0x0101010101010101;
+    uint64_t misfits = 0;
+    if (cell.n != layout.n) return false;
+    for (size_t next = 0; next < cell.n; next += sizeof ones) {
+        size_t at = min_u64(next, cell.n - sizeof ones);
+        uint64_t wanted = load_u64(layout.p + at), digits = ~((wanted ^ '#' * ones) + 0x7f * ones) >> 7 & ones;
+        uint64_t above = load_u64(cell.p + at) ^ (wanted + ('0' - '#') * digits);
+        misfits |= above | (above + 0x7f * ones - 9 * digits);
+    }
+    return !(misfits & 0x80 * ones);
+}
+
+static inline int mr__two_digits(const uint8_t *at) { return 10 * at[0] + at[1] - 11 * '0'; }
+
+#define MR_TIME_LAYOUTS    13U
+#define MR_PACKED_TIME_MAX 32U
+
+/* Packs a valid time of a common ISO layout into 57 bits, which order the times of that layout. Returns the number of
+ * the layout, or -1. */
+int mr__time_pack(struct slice cell, int64_t *packed);
+/* Writes that cell again, and returns its length. It may write MR_PACKED_TIME_MAX bytes. */
+size_t mr__time_unpack(unsigned layout, int64_t packed, uint8_t *to);
+
 /* Adds the time of day that fills `text` to a date. */
 enum mr_time_fault mr__time_add_clock(struct slice text, struct mr_time *date);
 /* Moves a time into another zone. Returns false if its year then has no four digits. */

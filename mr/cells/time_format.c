@@ -39,7 +39,9 @@ struct mr_time_format {
     int year;              /* after the @; 0: none */
     struct mr_zone *zone;
     enum { EITHER, EARLIER, LATER } repeated;
-    bool has_only_digits; /* It prints each conversion with all its digits. */
+    bool has_only_digits;  /* It prints each conversion with all its digits. */
+    struct buf layout;     /* for mr__fits_layout(); it is empty unless the format has only numbers and a year */
+    size_t at[SECOND + 1]; /* the place of each part there */
 };
 
 /* ---- the format ---- */
@@ -110,6 +112,24 @@ static const char *check_parts(const struct mr_time_format *f, uint8_t unknown)
     return f->zone && !suits_zone ? "a zone only after a format with a day and a time of day, and without %z" : NULL;
 }
 
+static void lay_out(struct mr_time_format *f)
+{
+    unsigned seen = 0;
+    bool suits = f->has_only_digits && f->parts & HAS(YEAR);
+    for (const struct step *s = (const struct step *)f->steps.p; suits && (uint8_t *)s < f->steps.p + f->steps.n; s++) {
+        if (s->part <= SECOND) {
+            suits = !(seen & HAS(s->part));
+            seen |= HAS(s->part);
+            f->at[s->part] = f->layout.n;
+            memset(buf_extend(&f->layout, s->digits), '#', s->digits);
+        } else {
+            suits = s->part >= SPACE && isascii(s->letter) && s->letter != '#';
+            put_u8(&f->layout, s->letter);
+        }
+    }
+    if (!suits || f->layout.n < sizeof(uint64_t)) buf_clear(&f->layout);
+}
+
 const char *mr__time_format_new(struct slice text, struct mr_time_format **out)
 {
     struct mr_time_format *f = *out = xcalloc(1, sizeof *f);
@@ -131,6 +151,7 @@ const char *mr__time_format_new(struct slice text, struct mr_time_format **out)
     free(format);
     put_u8(&f->head, 0);
     put_u8(&f->tail, 0);
+    lay_out(f);
     return check_parts(f, unknown);
 }
 
@@ -138,6 +159,7 @@ void mr__time_format_free(struct mr_time_format *f)
 {
     if (!f) return;
     buf_free(&f->steps);
+    buf_free(&f->layout);
     buf_free(&f->head);
     buf_free(&f->tail);
     free(f);
@@ -287,8 +309,9 @@ static bool ends_well(const struct mr_time_format *f, struct reading r)
     return !(f->parts & HAS(HOUR)) || read_name(&r, HALF) < 0 || (r.at < r.end && *r.at != ' ');
 }
 
-enum mr_time_fault mr__time_format_read(const struct mr_time_format *f, struct slice cell, struct slice rest,
-                                        struct mr_time *out, struct buf *spelled)
+static __attribute__((noinline)) enum mr_time_fault read_steps(const struct mr_time_format *f, struct slice cell,
+                                                               struct slice rest, struct mr_time *out,
+                                                               struct buf *spelled)
 {
     uint8_t joined[TEXT_MAX];
     struct slice text = cell;
@@ -310,6 +333,29 @@ enum mr_time_fault mr__time_format_read(const struct mr_time_format *f, struct s
     if (out->has_offset && !mr__time_shift(out, MR_DAY_MINUTES - r.values[OFFSET])) return MR_TIME_UNKNOWN;
     if (spelled && r.is_as_printed) buf_append(spelled, text.p, length);
     if (spelled && !r.is_as_printed) print(f, out, spelled);
+    return mr__time_format_place(f, out);
+}
+
+static inline int part_in(const struct mr_time_format *f, struct slice cell, enum part part, int otherwise)
+{
+    return f->parts & HAS(part) ? mr__two_digits(cell.p + f->at[part]) : otherwise;
+}
+
+/* Most cells have each number in its place, and need no steps. */
+enum mr_time_fault mr__time_format_read(const struct mr_time_format *f, struct slice cell, struct slice rest,
+                                        struct mr_time *out, struct buf *spelled)
+{
+    if (rest.n || !f->layout.n || !mr__fits_layout(cell, buf_slice(&f->layout)))
+        return read_steps(f, cell, rest, out, spelled);
+    int year = 100 * part_in(f, cell, YEAR, 0) + mr__two_digits(cell.p + f->at[YEAR] + 2);
+    int month = part_in(f, cell, MONTH, 1), day = part_in(f, cell, DAY, 1), hour = part_in(f, cell, HOUR, 0);
+    int minute = part_in(f, cell, MINUTE, 0), second = part_in(f, cell, SECOND, 0);
+    bool is_in_range = month <= 12 && day <= 31 && hour <= 23 && minute <= 59 && second <= 60;
+    int64_t midnight = is_in_range ? mr__midnight(year, month, day) : -1;
+    *out = (struct mr_time){
+        .minutes = midnight + 60L * hour + minute, .ns = second * (int64_t)NS_PER_S, .is_date = !has_clock(f)};
+    if (midnight < 0) return MR_TIME_UNKNOWN;
+    if (spelled) put_bytes(spelled, cell);
     return mr__time_format_place(f, out);
 }
 

@@ -4,7 +4,6 @@
 #include <ctype.h>
 #include <stdlib.h>
 
-#include "mr/cells/date.h"
 #include "mr/job/types.h"
 #include "mr/cells/varint.h"
 #include "mr/util.h"
@@ -106,6 +105,12 @@ size_t mr__totals_add_text(struct mr_totals *t, struct slice text)
     check(is_valid);
     if (mr__decimal_parse(text, &number)) mr__sum_add(&t->rest->sum, &number);
     return growth(t, before);
+}
+
+size_t mr__totals_add_time(struct mr_totals *t, struct mr_term term)
+{
+    uint8_t text[MR_PACKED_TIME_MAX];
+    return mr__totals_add_text(t, slice_of(text, mr__time_unpack(term.scale - MR_TERM_TIME, term.units, text)));
 }
 
 void mr__totals_free(struct mr_totals *t)

@@ -4,7 +4,18 @@
 #ifndef QFS_MR_JOB_TOTALS_H
 #define QFS_MR_JOB_TOTALS_H
 
+#include "mr/cells/date.h"
 #include "mr/job/query.h"
+
+/* A term with such a scale is a packed time (date.h) of the first layout, and the next scales have the others. */
+#define MR_TERM_TIME (MR_TERM_DIGITS + 1)
+
+static inline bool mr__term_parse_time(struct slice cell, struct mr_term *out)
+{
+    int layout = mr__time_pack(cell, &out->units);
+    if (layout >= 0) out->scale = (uint8_t)((int)MR_TERM_TIME + layout);
+    return layout >= 0;
+}
 
 /* A zeroed one is empty. */
 struct mr_totals {
@@ -16,15 +27,16 @@ struct mr_totals {
     bool has_terms;
 };
 
-/* The three functions that add return an upper bound for the memory that they have allocated. */
+/* The functions that add return an upper bound for the memory that they have allocated. */
 size_t mr__totals_add_slowly(struct mr_totals *t, struct mr_term term);
 /* `text` must be a number, a date or a ranked cell (types.h). */
 size_t mr__totals_add_text(struct mr_totals *t, struct slice text);
+size_t mr__totals_add_time(struct mr_totals *t, struct mr_term term);
 
 static inline size_t mr__totals_add(struct mr_totals *t, struct mr_term term)
 {
     __int128 sum;
-    if (term.scale == MR_TERM_EMPTY) return 0;
+    if (term.scale >= MR_TERM_TIME) return term.scale == MR_TERM_EMPTY ? 0 : mr__totals_add_time(t, term);
     if (!t->has_terms) {
         t->min = t->max = term.units;
         t->sum_scale = t->min_scale = t->max_scale = term.scale;

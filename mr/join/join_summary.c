@@ -8,6 +8,7 @@
 #include "mr/job/key_text.h"
 #include "mr/rows/summary.h"
 #include "mr/job/summary_header.h"
+#include "mr/job/totals.h"
 #include "mr/util.h"
 
 #define JOINED "the joined rows"
@@ -143,7 +144,7 @@ bool mr__join_summary_entry(struct mr_join_summary *s, const struct mr_line *lin
         }
         const struct mr_cell *cell = &s->row->cells[s->sources[i].index];
         struct stored_cell stored = {cell->term.units, (uint32_t)cell->text.n, 0, cell->term.scale};
-        if (number && (cell->term.scale != MR_TERM_EMPTY || cell->text.n)) stored.sign = 1 + number->sign;
+        if (number && (cell->term.scale < MR_TERM_TIME || cell->text.n)) stored.sign = 1 + number->sign;
         buf_append(out, &stored, sizeof stored);
         put_bytes(out, cell->text);
     }

@@ -6,11 +6,12 @@
 #include "mr/cells/scan.h"
 #include "mr/shuffle/fold.h"
 #include "mr/job/key_text.h"
+#include "mr/job/totals.h"
 #include "mr/util.h"
 
 #define INLINE static inline __attribute__((always_inline))
 
-enum value_use { ADDS, COUNTS_DISTINCT, TAKES_DAYS };
+enum value_use { ADDS, COUNTS_DISTINCT, TAKES_TIMES };
 
 struct source_field {
     size_t index;               /* in the row */
@@ -87,7 +88,7 @@ static bool plan_value(const struct mr_pass *p, const struct mr_query *q, size_t
         return true;
     }
     bool compares = q && q->demands[i] == MR_NUMBER_OR_DATE;
-    if (compares && !type && p->dialect.separator != ' ') field->flags = TAKES_DAYS;
+    if (compares && !type && p->dialect.separator != ' ') field->flags = TAKES_TIMES;
     field->type = field->column && mr__type_ranks(type) ? type : NULL;
     if (field->type) field->column = NULL;
     return compares || !field->type;
@@ -300,10 +301,7 @@ INLINE bool find_value(struct mr_pass *p, const struct mr_row *row, struct slice
     if (field->type) return find_typed_value(p, row, text, i);
     if (field->flags == COUNTS_DISTINCT) return find_key_cell(p, row, text, p->keys_n + i, &out->text);
     if (!find_filled_cell(p, row, text, field->index, &cell)) return false;
-    if (field->flags == TAKES_DAYS && cell.n == strlen("2024-05-31") && mr__has_date_marks(cell)) {
-        out->text = cell;
-        return mr__time_read(cell, NULL, &(struct mr_time){0}) == MR_TIME_VALID;
-    }
+    if (field->flags == TAKES_TIMES && mr__has_date_marks(cell)) return mr__term_parse_time(cell, &out->term);
     return !field->column || (mr__term_parse(cell, &out->term) && mr__column_is_settled(field->column, cell));
 }
 

@@ -93,6 +93,7 @@ static bool read_value(struct mr_summary_row *r, size_t index, struct slice cell
     if (type) demand = MR_NUMBER;
     if (!mr__has_date_marks(cell) && !mr__rows_number(rows, column, &cell, true)) return false;
     if (mr__term_parse(cell, term)) return true;
+    if (demand != MR_NUMBER && rows->dialect.separator != ' ' && mr__term_parse_time(cell, term)) return true;
     put_bytes(&r->texts[index], cell);
     enum mr_time_fault fault = mr__decimal_parse(cell, &(struct decimal){0}) ? MR_TIME_VALID : MR_TIME_UNKNOWN;
     if (fault && demand != MR_NUMBER) fault = take_time(rows, column->use, rest, &r->texts[index]);

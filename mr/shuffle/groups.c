@@ -7,6 +7,8 @@
 #include "mr/cells/varint.h"
 #include "mr/util.h"
 
+_Static_assert(MR_TERM_TIME + MR_TIME_LAYOUTS - 1 <= GROUP_SCALE_MAX, "each layout needs a scale");
+
 #define FIRST_SLOTS 4096U
 #define SMALL_SLOTS (128U * KIB)        /* A smaller table grows fourfold. */
 #define MEMORY_MIN  (512U * KIB)        /* for the first slots and some batches */
@@ -90,13 +92,15 @@ MR_INLINE bool add_state(struct mr_shape s, int64_t *to, const int64_t *from)
     return true;
 }
 
-/* Gives a value more decimal places. Changes nothing if that would overflow. */
+/* Gives a value more decimal places, or an empty one the layout of a time. Changes nothing if that would overflow. */
 static bool rescale(const struct mr_shape *s, uint64_t *g, size_t value, unsigned places)
 {
-    int64_t *state = (int64_t *)g + group_state_at(g), factor = mr__power_of_ten(places), sum, extremes[2];
+    int64_t *state = (int64_t *)g + group_state_at(g), sum, extremes[2];
     int64_t *own[] = {state + s->minima + value, state + s->maxima + value};
     size_t count = s->words > s->minima && *own[0] != INT64_MAX ? 2 : 0;
-    if (__builtin_mul_overflow(state[s->has_rows + value], factor, &sum)) return false;
+    bool is_time = group_scale(g, value) + places >= MR_TERM_TIME;
+    int64_t factor = is_time ? 0 : mr__power_of_ten(places);
+    if ((is_time && count) || __builtin_mul_overflow(state[s->has_rows + value], factor, &sum)) return false;
     for (size_t i = 0; i < count; i++)
         if (__builtin_mul_overflow(*own[i] & ~GROUP_SCALE_MAX, factor, &extremes[i])) return false;
     for (size_t i = 0; i < count; i++) *own[i] = extremes[i] | (*own[i] & GROUP_SCALE_MAX);
@@ -223,6 +227,13 @@ struct mr_totals mr__group_totals(const struct mr_shape *s, const uint64_t *g, s
     if (!count || (has_extremes && !mr__group_figure(s, g, &(struct mr_figure){MR_MIN, value}, &min)))
         return (struct mr_totals){0};
     if (has_extremes) mr__group_figure(s, g, &(struct mr_figure){MR_MAX, value}, &max);
+    if (sum.scale >= MR_TERM_TIME) {
+        struct mr_totals times = {0};
+        mr__totals_add(&times, min);
+        mr__totals_add(&times, max);
+        times.count = count;
+        return times;
+    }
     return (struct mr_totals){.sum = sum.units,
                               .min = min.units,
                               .max = max.units,
@@ -257,5 +268,7 @@ struct slice mr__group_value(const struct format *f, const struct mr_shape *s, c
     buf_reserve(space, 1);
     for (size_t i = 0; i < s->values; i++) totals[i] = mr__group_totals(s, g, i);
     if (s->words) mr__put_totals(f, s->has_rows ? g[group_state_at(g)] : 0, totals, space);
+    for (size_t i = 0; i < s->values; i++)
+        if (totals[i].rest) mr__totals_free(&totals[i]);
     return buf_slice(space);
 }

@@ -4,7 +4,8 @@
  * the state. The head has the length of the key, and the decimal places of each value. The state has the rows, and then
  * the sums, counts, minima and maxima of the values, but only the kinds that some figure needs.
  *
- * When a sum would overflow, the row starts a further group of its key, a twin. The job's reducer joins twins. */
+ * When a sum would overflow, or a time has another layout, the row starts a further group of its key, a twin. The
+ * job's reducer joins twins. */
 #ifndef QFS_MR_SHUFFLE_GROUPS_H
 #define QFS_MR_SHUFFLE_GROUPS_H
 
@@ -147,7 +148,7 @@ void mr__groups_forget(struct mr_groups *t, size_t used);
 
 /* Sets a figure of a group. Returns false if that is empty or a mean. */
 bool mr__group_figure(const struct mr_shape *s, const uint64_t *g, const struct mr_figure *f, struct mr_term *out);
-/* Returns the totals of a value. The parts that no figure needs are arbitrary. */
+/* Returns the totals of a value. The parts that no figure needs are arbitrary. Those of times must be freed. */
 struct mr_totals mr__group_totals(const struct mr_shape *s, const uint64_t *g, size_t value);
 /* Appends the value of the pair in which the job's reducer gets these totals. */
 void mr__put_totals(const struct format *f, uint64_t rows, struct mr_totals *totals, struct buf *out);

@@ -216,7 +216,7 @@ static void keep_best(struct share *s)
     for (size_t at = s->start, words; at < t->used; at += words) {
         struct mr_term term;
         words = group_state_at(t->heap + at) + t->shape.words;
-        bool has_rank = mr__group_figure(&t->shape, t->heap + at, u->ranked, &term);
+        bool has_rank = mr__group_figure(&t->shape, t->heap + at, u->ranked, &term) && term.scale < MR_TERM_TIME;
         if (has_rank && s->has_bound && mr__term_compare(term, s->bound) == -u->better) continue;
         memmove(t->heap + to, t->heap + at, words * GROUP_WORD);
         to += words;
@@ -397,6 +397,7 @@ MR_INLINE const uint64_t *next_group(struct mr_unfold *u)
 /* It writes MARGIN bytes. */
 MR_INLINE uint8_t *put_term(uint8_t *to, struct mr_term term)
 {
+    if (term.scale >= MR_TERM_TIME) return to + mr__time_unpack(term.scale - MR_TERM_TIME, term.units, to);
     uint8_t text[2 * MARGIN], *end = text + MARGIN, *at = end;
     uint64_t left = term.units < 0 ? -(uint64_t)term.units : (uint64_t)term.units;
     for (unsigned i = 0; i < term.scale; i++, left /= 10) *--at = (uint8_t)('0' + left % 10);

@@ -157,6 +157,41 @@ class Formats(Case):
             self.fails(table + "01.01.2024,soon,d\n", job + "--sort-key day,time:t", "does not fit")
 
 
+class Extremes(Case):
+    LAYOUTS = [""] + [mark + clock for mark in " T"
+                      for clock in ("%R", "%T", "%TZ", "%T+00:00", "%T.%f", "%T.%fZ", "%T.007")]
+
+    def test_the_first_and_last_time_in_each_layout(self):
+        draw, rows = random.Random(3), []
+        for n in range(6000):
+            key = draw.randrange(600)
+            layout = self.LAYOUTS[(key if key < 400 else n) % len(self.LAYOUTS)]
+            year = draw.choice((2024, 2024, 2024, 2024, 1000, 2999)) if key % 50 else 3500
+            time = datetime.datetime(year, 1, 1) + datetime.timedelta(seconds=draw.uniform(0, 365 * 86400))
+            rows.append((f"k{key:03}", f"{time:%F{layout}}" if n % 7 else "", n))
+        write("in", "k,t,n\n" + "".join("%s,%s,%d\n" % row for row in rows))
+        for most in 400, 600:
+            expected = []
+            for key in sorted({row[0] for row in rows if row[0] < f"k{most}"}):
+                cells = sorted((datetime.datetime.fromisoformat(t).replace(tzinfo=None), t) for k, t,
+                               _ in rows if k == key and t)
+                expected.append(f"{key} {cells[0][1]} {cells[-1][1]} {len(cells)}")
+            job = CSV + f"--where k<k{most} --type k=text --by k --compute min:t,max:t,count:t --split-size 30K"
+            self.assertEqual(self.lines(job), expected)
+
+    def test_times_of_several_layouts_are_ranked_by_their_value(self):
+        table = "k,t\n" + "".join(f"k{n},2024-01-{1 + n % 28:02}T10:00\n" for n in range(300)) + "z,2024-02-01\n"
+        self.gives(table, CSV + "--by k --compute max:t --sort-key max_t:r --limit 1", "z 2024-02-01")
+
+    def test_a_cell_that_only_has_the_layout(self):
+        for cell in ("2023-02-29", "2024-13-01", "2024-00-01", "2024-01-32", "2024-01-01 25:00", "2024-01-01T10:60:00",
+                     "2024-01-0:"):
+            self.fails(f"t\n2024-01-01\n{cell}\n", CSV + "--compute max:t", "line 3")
+            self.fails(f"t\n{cell}\n", CSV + "--type 't=time:%F" + {10: "'", 16: " %R'",
+                                                                    19: "T%T'"}[len(cell)] + " --by t", "does not fit")
+        self.fails("t\n2024-01-01\n5\n2024-01-02\n", CSV + "--compute max:t", "both dates and numbers")
+
+
 class Zones(Case):
     def test_offsets_and_periods_agree_with_python(self):
         draw, utc = random.Random(2), datetime.timezone.utc

@@ -124,13 +124,13 @@ class Results(JobCase):
 
     def test_many_keys_stay_within_the_memory(self):
         keys = [f"key {n:06}" for n in range(150000)]
-        write("in", "k,v,d\n" + "".join(f"{key},{v},2024-05-0{v}\n" for v in (1, 2) for key in keys))
+        write("in", "k,v,d\n" + "".join(f"{key},{v},2024/05/0{v}\n" for v in (1, 2) for key in keys))
         peaks = []
         for memory in "8M", "256M":
             tool("time", "-o", "peak", "-f", "%M", QFS, "mr", "run", "--local", "--input=in", "--output=out",
                  "--replace", *SUMMARY, "--by=k", "--compute=count,mean:v,max:d", f"--memory={memory}")
             peaks.append(int(Path("peak").read_text()))
-            self.assertTrue(parts().decode() == "".join(f"{key}\t2\t1.5\t2024-05-02\n" for key in keys))
+            self.assertTrue(parts().decode() == "".join(f"{key}\t2\t1.5\t2024/05/02\n" for key in keys))
             self.assertEqual(counters()["reduce_input_pairs"] > len(keys), memory == "8M")
         if b"libasan" not in tool("ldd", QFS):
             self.assertLess(peaks[0], min(32 * 1024, peaks[1] / 2))
