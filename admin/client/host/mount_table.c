@@ -42,8 +42,17 @@ bool mount_table_find(const char *path, struct mount_entry *out)
     return found;
 }
 
-/* Appends `path` to `done`, which is "" for the root. Returns false if the result is too long or links form a loop. */
-static bool resolve(const struct mounts *table, const char *path, char done[PATH_MAX], unsigned *links)
+static bool climbs(const char *rest)
+{
+    for (const char *dots = rest; (dots = strstr(dots, "/..")); dots++)
+        if (!dots[3] || dots[3] == '/') return true;
+    return false;
+}
+
+/* Appends `path` to `done`, which is "" for the root. Returns false if the result is too long or links form a loop.
+ * With `then_climbs`, a ".." is going to follow the path. */
+static bool resolve(const struct mounts *table, const char *path, bool then_climbs, char done[PATH_MAX],
+                    unsigned *links)
 {
     char target[PATH_MAX];
     if (path[0] == '/') done[0] = '\0';
@@ -55,10 +64,11 @@ static bool resolve(const struct mounts *table, const char *path, char done[PATH
             continue;
         }
         if (snprintf(done + used, PATH_MAX - used, "/%.*s", (int)length, path) >= (int)(PATH_MAX - used)) return false;
-        ssize_t n = innermost(table, done, false) ? -1 : readlink(done, target, sizeof target - 1);
+        const bool is_climbed = then_climbs || climbs(path + length);
+        ssize_t n = !is_climbed && innermost(table, done, false) ? -1 : readlink(done, target, sizeof target - 1);
         if (n < 0) continue;
         target[n] = done[used] = '\0';
-        if (++*links > LINKS_MAX || !resolve(table, target, done, links)) return false;
+        if (++*links > LINKS_MAX || !resolve(table, target, is_climbed, done, links)) return false;
     }
     return true;
 }
@@ -70,7 +80,7 @@ bool mount_table_locate(const char *path, struct mount_entry *out, char rest[PAT
     if (path[0] != '/' && !getcwd(full, sizeof full)) return false;
     if (strcmp(full, "/") == 0) full[0] = '\0';
     struct mounts table = mounts_read(0);
-    bool found = resolve(&table, path, full, &links) && describe(innermost(&table, full, true), out);
+    bool found = resolve(&table, path, false, full, &links) && describe(innermost(&table, full, true), out);
     mounts_free(&table);
     if (found) snprintf(rest, PATH_MAX, "%s", full + (out->point[1] ? strlen(out->point) : 0));
     return found;

@@ -18,7 +18,8 @@ struct mount_entry {
 /* Finds the innermost quorumfs mount that contains `path`, which is absolute and has no symbolic links. */
 bool mount_table_find(const char *path, struct mount_entry *out);
 /* Returns true if a path of this machine, which need not exist, leads into a quorumfs mount. `rest` gets the part below
- * the mount point, as "/a/b" or "". Symbolic links are followed only outside quorumfs. */
+ * the mount point, as "/a/b" or "". Within quorumfs, which may not respond, only the symbolic links that precede a
+ * ".." are followed, because the path would otherwise name another directory than it does for the kernel. */
 bool mount_table_locate(const char *path, struct mount_entry *out, char rest[PATH_MAX]);
 /* Passes each quorumfs mount that no other mount covers. */
 void mount_table_each(void (*visit)(void *arg, const struct mount_entry *mount), void *arg);
