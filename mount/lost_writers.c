@@ -126,7 +126,8 @@ bool mount__writers_refuse(const struct request *r)
     return true;
 }
 
-/* A database also syncs directories, and its error must not free the other programs of its session. */
+/* A database also syncs directories, and its error must not free the other programs of its session. In a bind mount,
+ * any directory can be the mount point. */
 int mount__writers_synced(const struct request *r, int status)
 {
     struct mount *m = r->m;
@@ -137,7 +138,8 @@ int mount__writers_synced(const struct request *r, int status)
     if (!is_listed(m, w->sessions, session)) return status;
     const pid_t process = proc_is_own() ? thread__describe(caller, name) : 0;
     const bool is_root = r->call.op.ino == m->root.ino || r->call.op.ino == FS_ROOT_INO;
-    if (is_root && (!process || strcmp(name, "sync") == 0)) {
+    const struct node *n = mount__node_find(m, r->call.op.ino);
+    if (process ? strcmp(name, "sync") == 0 && (is_root || (n && S_ISDIR(n->attr.mode))) : is_root) {
         drop(m, w->sessions, (uint64_t)session);
         return -EIO;
     }

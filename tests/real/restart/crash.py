@@ -220,6 +220,14 @@ class Restart(Served):
         self.assertEqual(run("rm source"), 0)
 
     @unittest.skipUnless(WRITEBACK, "needs write-back")
+    def test_sync_of_any_directory_ends_the_restriction(self):
+        """A container sees only a bind mount of a subdirectory."""
+        run = self.shell()
+        self.lose_copy(run)
+        run("sync source")
+        self.assertEqual([run("rm source"), run("sync dir"), run("sync dir"), run("rm source")], [1, 1, 0, 0])
+
+    @unittest.skipUnless(WRITEBACK, "needs write-back")
     def test_a_loss_leaves_other_work_alone(self):
         run, bystander = self.shell(), self.shell()
         self.assertEqual(bystander("echo log >log && : >empty && sync log"), 0)
