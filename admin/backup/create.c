@@ -10,8 +10,10 @@
 #include "admin/backup/unreadable.h"
 #include "admin/backup/volume_fit.h"
 #include "admin/backup/archive/writer.h"
+#include "base/affix.h"
 #include "base/format.h"
 #include "kv/proto/kept.h"
+#include "kv/proto/volume_snapshots.h"
 
 struct creation {
     struct backup_job *job;
@@ -246,7 +248,9 @@ static void describe_top(struct creation *c, struct backup__member *top)
     buf_printf(&time, "%" PRIu64, c->job->archive.time_s);
     backup__member_add_xattr(top, slice_str(TIME_XATTR), buf_slice(&time));
     backup__put_identity(&origin, &top->attr);
-    backup__put_absolute(&origin, buf_slice(&c->dir), slice_str(""));
+    struct slice path = buf_slice(&c->dir), former = path;
+    const bool is_deleted = slice_starts_with(kv_path_next(&former), slice_str(KV_DELETED_VOLUME));
+    backup__put_absolute(&origin, is_deleted ? former : path, slice_str(""));
     backup__member_add_xattr(top, slice_str(ORIGIN_XATTR), buf_slice(&origin));
     if (is_in_unfinished_volume(c->job, top))
         backup__member_add_xattr(top, slice_str(IN_UNFINISHED_XATTR), slice_str("1"));

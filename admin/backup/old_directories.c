@@ -55,13 +55,17 @@ void backup__old_remove_unwanted(struct backup__old_directories *old, backup__ol
         if (!backup__paths_have(old->wanted, buf_slice(&old->all[i].path))) drop(&old->all[i], remove, ctx);
 }
 
-void backup__old_claim(struct backup__old_directories *old, struct slice path)
+void backup__old_claim(struct backup__old_directories *old, struct slice path, backup__old_remove_fn *remove, void *ctx)
 {
-    for (; old->count && path.n; kv_path_last(&path)) {
-        struct backup__old_directory *dir = find(old, path);
-        if (dir && dir->state == CLAIMED) return;
-        if (dir) dir->state = CLAIMED;
+    struct slice above = path, implied = {0};
+    for (kv_path_last(&above); old->count && above.n; kv_path_last(&above)) {
+        const struct backup__old_directory *dir = find(old, above);
+        if (dir && dir->state == CLAIMED) break;
+        if (dir) implied = above;
     }
+    if (implied.n) backup__old_remove(old, implied, remove, ctx);
+    struct backup__old_directory *own = find(old, path);
+    if (own) own->state = CLAIMED;
 }
 
 bool backup__old_release(struct backup__old_directories *old, struct slice path)

@@ -383,7 +383,7 @@ static void restore_member(struct restore *r, struct backup__member *member)
     }
     if (path.n == 0 && r->job->archive.index) backup__quotas_collect(member, &r->quotas);
     if (!is_directory) backup__old_remove(&r->old, path, remove_old_directory, r);
-    backup__old_claim(&r->old, path);
+    backup__old_claim(&r->old, path, remove_old_directory, r);
     if (is_directory && backup__drafts_around(path, true).n)
         backup__paths_add(r->drafts, backup__drafts_around(path, true));
     if (!r->reader->repeated && !r->job->archive.index && path.n) remove_earlier(r, member, is_directory);

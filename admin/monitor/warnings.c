@@ -157,7 +157,7 @@ static void check_undelete_drafts(struct problems *list, const struct status *le
     if (!leader->abandoned_draft) return;
     status_decode_hex(leader->abandoned_draft, &path);
     put_u8(&path, 0);
-    PROBLEM_ADD(list, UNDELETE_ABANDONED, .name = (const char *)path.p,
+    PROBLEM_ADD(list, UNDELETE_ABANDONED, .kind = "directory", .name = (const char *)path.p,
                 .amount = counted(status_or(leader->abandoned_drafts, 1), "unfinished copy", "unfinished copies").text);
 }
 

@@ -147,6 +147,7 @@ say "a draft with another user's directory stays root's, and both remedies end t
 interrupt mixed
 expect 2 "Permission denied" ann ls "$(drafts)"
 advises undelete-abandoned 'rm -r'
+expect 0 'abandoned \(directory /ann/[.]unfinished-undelete[.][0-9a-f.]*\)' q status -C "$C"
 rm -r "$(drafts)"
 resolved undelete-abandoned
 interrupt mixed

@@ -92,6 +92,9 @@ umount past
 say "after a promotion, they can be cloned, and the clone is private"
 on home standby demote
 on vault standby promote
+on vault backup -q --snapshot "$name" --path "$listed" former.tar
+expect 0 "" on vault restore --replace --to /db former.tar
+grep -qx orders vault/mnt/db/table
 expect 4 "with --from" on vault volume clone "$listed" /restored
 expect 0 "mode 700" on vault volume clone "$listed" /restored --from "$name"
 grep -qx orders vault/mnt/restored/table

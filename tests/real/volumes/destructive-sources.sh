@@ -251,6 +251,18 @@ for archives in site.tar '- <site.tar' '- < <(cat site.tar)' '- < <(cat foreign.
 done
 umount bound www
 
+say "a directory that the archive only implies keeps none of its later rights"
+(cd "$M/site" && find . -type f | tar -cf "$WORK/files.tar" -T -)
+for archives in files.tar '- < <(cat files.tar)'; do
+    chown 4321:4321 "$M"/site/www{,/deep}
+    chmod 2777 "$M"/site/www{,/deep}
+    setfacl -m u:4322:rwx,d:u:4322:rwx "$M"/site/www{,/deep}
+    eval "q restore -q --replace --to /site $archives"
+    expect 0 '^0:0:755 0:0:755$' xargs -a <(stat -c %u:%g:%a "$M"/site/www{,/deep})
+    refute grep 4322 <(getfacl -Rnp "$M/site")
+    [ "$(files /site)" = "plain:good www/deep/page:good www/index:good" ] || die "the volume has: $(files /site)"
+done
+
 say "surplus directories do not count toward the limit"
 rm -r "$M"/site/*
 mkdir "$M"/site/{1..7}
