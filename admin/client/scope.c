@@ -76,7 +76,7 @@ static int find_name(struct scope *s, uint64_t parent, uint64_t ino, struct buf 
     return err;
 }
 
-static int path_of(struct scope *s, uint64_t ino, char out[PATH_MAX])
+int scope_path_of(struct scope *s, uint64_t ino, char out[PATH_MAX])
 {
     struct buf name = {0};
     const char *volume = cli_identity_volume(); /* A confined identity cannot list the directories above this. */
@@ -84,7 +84,7 @@ static int path_of(struct scope *s, uint64_t ino, char out[PATH_MAX])
     uint64_t top;
     int err = scope_look_up(s, volume, &top);
     out[0] = '\0';
-    for (struct kv_reply parent; !err && ino != top; ino = parent.attr.ino) {
+    for (struct kv_reply parent; !err && fs_untagged(ino) != top; ino = parent.attr.ino) {
         err = call(s, (struct kv_op){.code = KV_LOOKUP, .ino = ino, .name = slice_str("..")}, &parent, NULL);
         if (err >= 0) err = find_name(s, parent.attr.ino, ino, &name);
         if (!err && strlen(out) + name.n + 2 > PATH_MAX) err = -ENAMETOOLONG;
@@ -222,7 +222,8 @@ static int locate_point(struct scope *s, const struct mount_entry *mount, bool e
     if (suffix) cluster_path_normalize(suffix + 1, hint);
     if (join(path, hint, mount->bound)) return EXIT_FAILED;
     if (!err) err = scope_look_up(s, path, &ino);
-    if ((!err || err == -ENOENT || err == -ENOTDIR) && wanted && (err || ino != wanted)) err = path_of(s, wanted, path);
+    if ((!err || err == -ENOENT || err == -ENOTDIR) && wanted && (err || ino != wanted))
+        err = scope_path_of(s, wanted, path);
     if (err == -ESTALE && s->last.snapshot[0]) err = locate_in_copy(s, hint, mount->bound, wanted);
     if (err == -ETIMEDOUT) return fail(EXIT_UNREACHABLE, NO_ANSWER_TEXT);
     if (err)

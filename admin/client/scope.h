@@ -48,6 +48,8 @@ int scope_target(struct scope *s, const char *given, char out[PATH_MAX]);
 
 /* Returns 0 or a negative error, and prints nothing. It follows no symbolic link. */
 int scope_look_up(struct scope *s, const char *path, uint64_t *ino);
+/* The reverse for a directory. For one of a snapshot, it gives the path that the directory had then. */
+int scope_path_of(struct scope *s, uint64_t ino, char out[PATH_MAX]);
 /* On a standby, turns /NAME/REST and /latest/REST into /.snapshots/NAME/REST. scope_locate() does that itself. */
 int scope_follow_standby(struct scope *s, char path[PATH_MAX]);
 /* Splits DIR/.snapshots/NAME/REST into NAME and DIR/REST. For any other path, `name` gets "" and `out` the path. */

@@ -1,6 +1,8 @@
 /* safeguard.c - see safeguard.h. */
 #include "cli/backup/safeguard.h"
 
+#include <sys/stat.h>
+
 #include "admin/client/identities/identity.h"
 #include "base/format.h"
 #include "base/scoped.h"
@@ -8,6 +10,8 @@
 #include "kv/proto/unscheduled.h"
 #include "kv/proto/service.h"
 #include "util/text.h"
+
+enum { PAGE_BYTES = 16 * KIB };
 
 /* ---- services ---- */
 
@@ -41,32 +45,55 @@ int safeguard_path(struct cli_client *client, uint64_t timeout_ms, const char *p
 
 /* ---- the way back ---- */
 
-/* Returns 1, 0 or an error. */
-static int has_files(struct cli_client *client, uint64_t timeout_ms, const struct fs_snapshot *snapshot,
-                     uint64_t volume)
+int safeguard_has_file(struct cli_client *client, uint64_t timeout_ms, uint64_t directory)
 {
-    const uint64_t tag = fs_snapshot_tag(snapshot->id);
-    const struct kv_op omitted = kv_op_unscheduled(volume, tag);
-    SCOPED_BUF ids = {0};
-    struct kv_reply root;
-    int err = cli_call(client, &omitted, timeout_ms, NULL, &ids);
-    if (!err && kv_unscheduled_has(buf_slice(&ids), volume)) return 0;
-    if (!err) err = cli_call(client, &(struct kv_op){.code = KV_GETATTR, .ino = volume | tag}, timeout_ms, &root, NULL);
-    if (err) return err == -ENOENT || err == -ESTALE ? 0 : err;
-    return root.attr.size != 0;
+    SCOPED_BUF pending = {0}, page = {0}, after = {0};
+    struct kv_reply reply;
+    struct fs_attr attr;
+    for (put_u64(&pending, directory); pending.n; buf_clear(&page)) {
+        pending.n -= sizeof directory;
+        const struct kv_op op = {
+            .code = KV_READDIR, .ino = load_u64(pending.p + pending.n), .len = PAGE_BYTES, .name = buf_slice(&after)};
+        const int err = cli_call(client, &op, timeout_ms, &reply, &page);
+        if (err < 0 && err != -ENOENT && err != -ESTALE) return err;
+        struct reader in = reader_of(buf_slice(&page));
+        struct slice last = {0};
+        for (struct slice name; kv_dirent_next(&in, &name, &attr); last = name) {
+            if (!S_ISDIR(attr.mode)) return 1;
+            put_u64(&pending, attr.ino);
+        }
+        buf_clear(&after);
+        if (!last.n || reply.off == 1) continue;
+        put_bytes(&after, last);
+        put_u64(&pending, op.ino); /* Its next page comes first. */
+    }
+    return 0;
 }
 
-int safeguard_find_copy(struct cli_client *client, uint64_t timeout_ms, const struct fs_volume *volume, struct buf *out)
+/* Returns 1, 0 or an error. */
+static int has_files(struct cli_client *client, uint64_t timeout_ms, uint64_t tag, uint64_t volume)
+{
+    const struct kv_op omitted = kv_op_unscheduled(volume, tag);
+    SCOPED_BUF ids = {0};
+    const int err = cli_call(client, &omitted, timeout_ms, NULL, &ids);
+    if (err) return err == -ENOENT || err == -ESTALE ? 0 : err;
+    return kv_unscheduled_has(buf_slice(&ids), volume) ? 0 : safeguard_has_file(client, timeout_ms, volume | tag);
+}
+
+int safeguard_find_copy(struct cli_client *client, uint64_t timeout_ms, struct scope *scope,
+                        const struct fs_volume *volume, struct buf *out)
 {
     struct catalog catalog = {0};
-    char date[IO_DATE_MAX];
+    char date[IO_DATE_MAX], path[PATH_MAX];
     int code = volume->no_snapshots ? 0 : catalog_load(&catalog, client, timeout_ms, 0);
     for (size_t i = catalog.count; !code && !out->n && i-- > 0;) {
         const struct fs_snapshot *s = &catalog.snapshots[i];
-        const int found = has_files(client, timeout_ms, s, volume->id);
-        if (found < 0) code = catalog_failed(found, "look for a snapshot that has the volume");
-        if (found > 0)
-            buf_printf(out, "'%s' of %s", text_show(s->name).text, io_date(s->time / (int64_t)NS_PER_S, date));
+        const int found = has_files(client, timeout_ms, fs_snapshot_tag(s->id), volume->id);
+        const int err = found > 0 ? scope_path_of(scope, volume->id | fs_snapshot_tag(s->id), path) : found;
+        if (err < 0) code = catalog_failed(err, "look for a snapshot that has the volume");
+        if (found > 0 && !code)
+            buf_printf(out, "'%s' of %s, at %s", text_show(s->name).text, io_date(s->time / (int64_t)NS_PER_S, date),
+                       text_show(slice_str(path)).text);
     }
     catalog_free(&catalog);
     return code;

@@ -7,6 +7,7 @@
 #ifndef QFS_CLI_BACKUP_SAFEGUARD_H
 #define QFS_CLI_BACKUP_SAFEGUARD_H
 
+#include "admin/client/scope.h"
 #include "cli/cli.h"
 
 /* Refuses a volume whose service should run, whether or not it does. Call it before you hold the volume, which would
@@ -14,8 +15,11 @@
 int safeguard_volume(struct cli_client *client, uint64_t timeout_ms, uint64_t volume);
 /* The same for a path in the cluster. It accepts one that is no volume. */
 int safeguard_path(struct cli_client *client, uint64_t timeout_ms, const char *path);
-/* Appends the name and date of the newest snapshot of the cluster that has files of the volume, if there is one. */
-int safeguard_find_copy(struct cli_client *client, uint64_t timeout_ms, const struct fs_volume *volume,
-                        struct buf *out);
+/* Returns 1 if anything but directories is below this one, which may be in a snapshot, 0 if not, or a negative error
+ * that it has not printed. */
+int safeguard_has_file(struct cli_client *client, uint64_t timeout_ms, uint64_t directory);
+/* Describes the newest snapshot of the cluster that has a file of the volume, with the volume's path there, if any. */
+int safeguard_find_copy(struct cli_client *client, uint64_t timeout_ms, struct scope *scope,
+                        const struct fs_volume *volume, struct buf *out);
 
 #endif

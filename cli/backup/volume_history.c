@@ -183,9 +183,11 @@ static int confirm_deletion(const struct history_request *q, const struct fs_vol
 {
     char reply[sizeof "yes\n"] = "";
     SCOPED_BUF copy = {0};
-    const int code = safeguard_find_copy(&q->volumes->client, q->volumes->timeout_ms, volume, &copy);
+    const int code = safeguard_find_copy(&q->volumes->client, q->volumes->timeout_ms, q->scope, volume, &copy);
     if (code) return code;
-    const bool is_final = !copy.n && (volume->used.files || snapshots);
+    const int has_file = safeguard_has_file(&q->volumes->client, q->volumes->timeout_ms, volume->id);
+    if (has_file < 0) return catalog_failed(has_file, "list the volume");
+    const bool is_final = !copy.n && (has_file || snapshots);
     const bool lacks_option = is_final && !q->no_undo && !volume->no_snapshots;
     const bool is_confirmed = q->yes && !lacks_option;
     const bool can_ask = isatty(STDIN_FILENO) && isatty(STDERR_FILENO);
@@ -198,7 +200,9 @@ static int confirm_deletion(const struct history_request *q, const struct fs_vol
     fflush(stdout);
     if (is_confirmed) return 0;
     if (q->yes || (lacks_option && !can_ask))
-        return fail(EXIT_FAILED, "nothing was deleted; first run `quorumfs snapshot create`, or add --no-undo%s",
+        return fail(EXIT_FAILED, "nothing was deleted; %s --no-undo%s",
+                    has_file ? "first run `quorumfs snapshot create`, or add"
+                             : "only the volume's own snapshots can have its files, and to delete them, add",
                     q->yes ? "" : ". Also add --yes, because there is no terminal to ask");
     if (can_ask) fputs("Delete it? [y/N] ", stderr);
     if (can_ask && fgets(reply, sizeof reply, stdin) && rpmatch(reply) == 1) return 0;

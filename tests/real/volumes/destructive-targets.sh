@@ -11,6 +11,9 @@ export QUORUMFS_CLUSTER=$C
 q snapshot schedule --off
 from() { (cd "$1" && q "${@:2}"); }
 mkdir -p files outside sub "$M/staging" "$M/other"
+mkdir "$M/staging/app"
+ln -s staging/app "$M/current"
+ln -s current "$M/chain"
 echo saved >files/table
 tar -C files -cf saved.tar .
 mount_at --pidfile "$WORK/sub.pid" "$C:/staging" sub
@@ -48,6 +51,10 @@ outside    ./db            nothing     is in no mount
 outside    ../db           nothing     is in no mount
 outside    /db             /db
 outside    $M/staging/db   /staging/db
+outside    $M/current/../db /staging/db
+$M         ./current/../db /staging/db
+$M         ./chain/../db   /staging/db
+$M         current/../db   /staging/db
 $M         db              /db
 $M         ./db            /db
 $M         /staging/db     /staging/db
@@ -145,12 +152,17 @@ prepare /late
 prepare /past
 rm "$M/past/table"
 q volume clone /plain /clone
-for volume in /base /late /past /clone; do refuses $volume; done
+for volume in /base /late /clone; do refuses $volume; done
+expect 1 "only the volume's own snapshots.*add --no-undo" q volume delete --recursive --yes /past
+deletes /past 'cannot be undone' --no-undo
 expect 1 'add --no-undo.*add --yes' q volume delete --recursive /base </dev/null
 expect 2 'needs --recursive' q volume delete --no-undo /base
 mv "$M/moved" "$M/renamed"
 echo more >"$M/changed/table"
-for volume in /plain /renamed /changed; do deletes $volume "stay in the snapshot 'daily"; done
+for volume in /plain /changed; do deletes $volume "stay in the snapshot 'daily.* at $volume,"; done
+deletes /renamed "stay in the snapshot 'daily.* at /moved,"
+q volume rollback /moved "$(cut -d"'" -f2 -s <<<"$said")"
+grep -x present "$M/moved/table"
 deletes /cache 'cannot be undone'
 deletes /empty deleting
 deletes /clone 'cannot be undone' --no-undo
@@ -161,3 +173,15 @@ q snapshot create manual
 deletes /base "stay in the snapshot 'manual'"
 q volume rollback /base manual
 grep -x rows "$M/base/table"
+
+say "a snapshot that has only the directories of a volume is no way back"
+for volume in /fresh /hollow; do
+    q volume create $volume --no-scheduled-snapshots
+    mkdir -p "$M$volume"/data/{a,b}/wal "$M$volume/"{1..80}-"$(printf %0200d 0)"
+done
+q snapshot create set-up
+echo rows >"$M/fresh/data/a/wal/table"
+refuses /fresh
+q snapshot create filled
+deletes /fresh "stay in the snapshot 'filled'"
+deletes /hollow deleting
