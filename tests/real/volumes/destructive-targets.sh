@@ -161,8 +161,7 @@ mv "$M/moved" "$M/renamed"
 echo more >"$M/changed/table"
 for volume in /plain /changed; do deletes $volume "stay in the snapshot 'daily.* at $volume,"; done
 deletes /renamed "stay in the snapshot 'daily.* at /moved,"
-q volume rollback /moved "$(cut -d"'" -f2 -s <<<"$said")"
-grep -x present "$M/moved/table"
+way_back=$(cut -d"'" -f2 -s <<<"$said")
 deletes /cache 'cannot be undone'
 deletes /empty deleting
 deletes /clone 'cannot be undone' --no-undo
@@ -173,6 +172,8 @@ q snapshot create manual
 deletes /base "stay in the snapshot 'manual'"
 q volume rollback /base manual
 grep -x rows "$M/base/table"
+q volume rollback /moved "$way_back"
+grep -x present "$M/moved/table"
 
 say "a snapshot that has only the directories of a volume is no way back"
 for volume in /fresh /hollow; do
