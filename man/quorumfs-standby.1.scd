@@ -23,7 +23,7 @@ copies.
 	is left out because the source cannot read it.
 
 *standby verify* [*--repair*]
-	Compare the latest copy with its origin, and print the files that differ. With *--repair*, compare with the
+	Compare the latest snapshot with its original, and print the files that differ. With *--repair*, compare with the
 	source's newest snapshot, fetch the differences and publish a new copy. If the source can no longer read some data,
 	the standby keeps its own copy of that data.
 
