@@ -184,7 +184,7 @@ static int adopt(const struct protection_request *r, const struct fs_volume_sett
         err = -ENOTEMPTY;
     }
     if (err) return err;
-    printf("%s has %s in %s, which stay where they are and take no further space\n", text_show(slice_str(r->path)).text,
+    printf("%s has %s in %s; nothing is copied, so no further space is needed\n", text_show(slice_str(r->path)).text,
            sized(plain.used.bytes).text, counted(plain.used.files, "file or directory", "files and directories").text);
     err = preview(r, &plain, &wants->volume);
     if (err || r->dry_run) return err;

@@ -3,8 +3,8 @@
  * A mixed band (raft/band.h) gives the weaker code only to ranges that have a *parity mark*. Two rules keep all other
  * data whole:
  *
- *   1. A range gets its mark at birth, from the volume that it is written to, and a move inherits it. From LEVEL_0_15,
- * a pass can also add it while the range's band has never had a code. Nothing removes it.
+ *   1. A range gets its mark at birth, from the volume that it is written to, and a move inherits it. From
+ *      LEVEL_0_15, a pass can also add it while the range's band has never had a code. Nothing removes it.
  *   2. Only the files of parity volumes refer to marked ranges.
  *
  * The mark is part of the payload rows (payload.h), so it outlives the file and its volume. */
