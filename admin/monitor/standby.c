@@ -6,7 +6,6 @@
 #include "admin/client/member_name.h"
 #include "admin/client/words.h"
 #include "kv/proto/standby.h"
-#include "kv/proto/standby.h"
 #include "util/text.h"
 
 bool standby_is_site(const struct cluster_facts *f)

@@ -22,7 +22,8 @@ expect 1 '[Nn]ot a directory' q volume create /outside
 expect 2 'cannot be combined' q volume set /nest/inner --standby --no-standby
 expect 0 'Nothing was changed' q volume create /data --size 1G --dry-run
 expect 0 'Nothing was changed' q volume create /new --dry-run
-[ "$(q volume list --json | grep -c '"path"')" = 1 ] && [ ! -e "$M/new" ] || die "something has changed: $(q volume list)"
+[ "$(q volume list --json | grep -c '"path"')" = 1 ] || die "something has changed: $(q volume list)"
+refute test -e "$M/new"
 
 say "open files, unsent changes and inode numbers stay"
 q snapshot create before
@@ -34,12 +35,12 @@ exec {log}>cached/data/log
 echo first >&$log
 mkdir cached/data/unsent
 echo late >cached/data/unsent/file
-inodes "$M/data/sub" >inodes
+inodes "$M/data/sub" >numbers
 q volume create /data --size 1G
 echo second >&$log
 exec {log}>&-
 [ "$(cat "$M/data/log" "$M/data/unsent/file" | xargs)" = "first second late" ] || die "a write is lost"
-inodes cached/data/sub | diff inodes -
+inodes cached/data/sub | diff numbers -
 for root in "$M" cached; do
     expect 0 ' 1.0G ' df -h "$root/data/sub"
     expect 1 'cross-device' ln "$root/data/report" "$root/escaped"
