@@ -84,8 +84,9 @@ static void print_table(const json_t *now, const json_t *before)
 {
     double hits = growth(now, before, "cache_hits");
     double queries = hits + growth(now, before, "cache_misses");
+    const char *ordinary = number(now, "writeback_volumes") > 0 ? "write-back in volumes" : "default";
     printf("mode         %s, mounted for %.0f s, %.0f requests waiting\n",
-           json_is_true(json_object_get(now, "writeback")) ? "write-back" : "default", number(now, "uptime_ms") / 1e3,
+           json_is_true(json_object_get(now, "writeback")) ? "write-back" : ordinary, number(now, "uptime_ms") / 1e3,
            number(now, "waiting_requests"));
     if (number(now, "restarts") + number(now, "upgrades") > 0)
         printf("process      %.0f restarts after a crash, %.0f upgrades; the other figures start at the last one\n",

@@ -133,6 +133,10 @@ Unmount with *umount*(8), or as an ordinary user with *fusermount3 -u*. During a
 	Complete changes locally and send them to the cluster in order. They are durable only after *fsync*(2). At most
 	about 16 MiB are uncommitted. See also *RESCUED CHANGES*. It cannot be combined with *sync*, *dirsync* or *cache*=0.
 
+*nowriteback*
+	Commit every change before it returns, also in the volumes that have *--writeback*. So do *sync*, *dirsync* and
+	*cache*=0.
+
 *inotify*
 	Report the changes of other mounts and of *quorumfs kv* to programs that use *inotify*(7). This needs root, and
 	cannot be combined with *ro*. A program that watches a whole tree reads each new directory. That can slow down a

@@ -127,8 +127,9 @@ processes, files, all\_users
 
 The fields count from the start of the mount process:
 
-writeback, uptime\_ms, waiting\_requests, restarts, upgrades
-	The mode, the age of the process, unanswered requests, and how often the process was replaced.
+writeback, writeback\_volumes, uptime\_ms, waiting\_requests, restarts, upgrades
+	The option, the write-back volumes that the mount has used, the age of the process,
+	unanswered requests, and how often the process was replaced.
 
 inotify, inotify\_events, inotify\_weakened, inotify\_missed, inotify\_gaps
 	Whether change events are on, and how many were replayed, inexact or missed since mounting.

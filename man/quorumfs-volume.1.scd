@@ -26,13 +26,18 @@ See VOLUMES.md. All subcommands but *list* and *export* need the role admin. *--
 *volume create*|*set* _PATH_ *--exclusive*, *volume set* _PATH_ *--shared*
 	Choose whether the containers of only one host can use the volume at a time. *set* fails while it has a live holder.
 
+*volume create*|*set* _PATH_ *--writeback*, *volume set* _PATH_ *--no-writeback*
+	Choose whether every mount lets changes in the volume return before they are committed; see CACHING.md. A restore
+	gives the option only to a volume that it creates. *--no-writeback* returns when the mounts have committed their
+	changes. The changes of a mount that stays silent for 10 seconds arrive late or are rescued.
+
 *volume create*|*set* _PATH_ [*--parity*] [*--no-standby*|*--standby*] [*--dry-run*]
 	Keep the volume's old files with parity, unless *parity off* has been run (see COPIES.md), or choose whether
 	standbys get them (see STANDBY.md). *--dry-run* only shows the effect on the space.
 
 *volume list* [_PATH_] [*--json*]
 	Show the use and the limits of the volumes at or below _PATH_, and who holds each. JSON has *parity*, *standby*, *exclusive*,
-	*unfinished*, *holder* and *holder\_silent*.
+	*writeback*, *unfinished*, *holder* and *holder\_silent*.
 
 *volume release* _PATH_ [*--force*]
 	Take the volume from a silent holder. *--force* also accepts the files of an unfinished rollback or restore.

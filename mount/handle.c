@@ -4,6 +4,7 @@
  * uncommitted data. Kernels before 6.6 refuse shared mappings of such handles. On those kernels a handle that could be
  * mapped uses the page cache, unless it appends or the mount is strict. Read-only handles use it on every kernel if
  * the file is in a snapshot or the mount has -o pagecache. */
+#include "mount/cache/modes.h"
 #include "mount/cache/programs.h"
 #include "mount/kernel/caching.h"
 #include "mount/state.h"
@@ -33,7 +34,7 @@ struct handle *mount__handle_new(struct mount *m, struct node *node, struct fuse
     struct slot slot = {.kind = SLOT_FILE, .target = node->ino, .synchronous = (fi->flags & O_DSYNC) != 0};
     slot.writable = (fi->flags & O_ACCMODE) != O_RDONLY;
     h->is_write_only = (fi->flags & O_ACCMODE) == O_WRONLY;
-    if (fi->flags & O_TRUNC) slot.change = cache_last_change(m->cache);
+    if (fi->flags & O_TRUNC && cache_has_unsent(m->cache, node->ino)) slot.change = cache_last_change(m->cache);
     fi->fh = h->id = mount__slot_new(&m->ledger, slot, h);
     mount__note_open(m, node);
     fi->direct_io = bypasses_page_cache(m, node->ino, fi->flags);

@@ -1,6 +1,8 @@
 /* journals.c - see journals.h. A closed journal can lose its node, so the slots have their own index. */
 #include "mount/journals.h"
 
+#include "mount/cache/modes.h"
+
 #define SYNCED_MAX 16384U /* Beyond that, the lowest inode numbers are forgotten. A journal is a new file. */
 
 /* Returns the slot, or 0. */
@@ -33,7 +35,8 @@ void mount__journal_restore(struct mount *m, uint64_t slot)
 void mount__journal_synced(struct mount *m, uint64_t ino, pid_t thread)
 {
     const struct slot synced = {.kind = SLOT_SYNCED, .target = ino, .pid = (uint32_t)thread};
-    if (m->cache_config.writeback) mount__journal_restore(m, mount__slot_new(&m->ledger, synced, NULL));
+    if (cache_may_write_back(m->cache, mount__inode_of(ino)))
+        mount__journal_restore(m, mount__slot_new(&m->ledger, synced, NULL));
 }
 
 bool mount__journal_ends(const struct request *r)

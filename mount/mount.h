@@ -29,6 +29,7 @@ struct mount_options {
     bool strict;                       /* direct_io on every kernel, and all kernel timeouts 0 */
     bool pagecache;                    /* read-only descriptors use the page cache */
     bool writeback;                    /* changes return before they are committed */
+    bool no_writeback;                 /* not even in the volumes that have that option */
     bool inotify;                      /* programs get inotify events for the changes of other sessions */
     bool quickstat;                    /* the mount point can be examined without the cluster (quickstat.h) */
     const char *last_known;            /* the file that keeps the replies of quickstat across boots, or NULL */

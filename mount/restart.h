@@ -34,8 +34,8 @@ struct mount_ledger {
     uint32_t restarts, upgrades;
     uint32_t loss_unreported; /* the next fsync must fail because of a crash */
     uint64_t device;
-    uint64_t root; /* the inode of a mounted sub-directory, once it is known */
-    uint64_t unused;
+    uint64_t root;               /* the inode of a mounted sub-directory, once it is known */
+    uint64_t follows_volumes;    /* The options allow write-back in the volumes that have it (cache/modes.h). */
     uint64_t changed, committed; /* write-back has uncommitted changes while the first number is higher */
     uint64_t saved_size;         /* 0 unless the predecessor has saved its state */
     struct kv_position position; /* without saved state, only its level is valid */
@@ -57,6 +57,8 @@ struct mount_ledger {
 int mount_ledger_create(void);
 /* Returns NULL if the descriptor is not a ledger that this program can read. */
 struct mount_ledger *mount_ledger_map(int fd);
+/* Whether that mount process has let a change return before it was committed. It works on a stopped process too. */
+bool mount_has_written_back(pid_t process);
 void mount_ledger_unmap(struct mount_ledger *ledger);
 
 /* ---- upgrades ---- */

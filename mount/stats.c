@@ -1,5 +1,6 @@
 /* stats.c - see stats.h. quorumfs-json(7) describes the JSON fields. */
 #include "mount/activity.h"
+#include "mount/cache/modes.h"
 #include "mount/state.h"
 #include "util/json.h"
 
@@ -96,6 +97,7 @@ static json_t *describe(const struct mount *m, const struct fuse_ctx *caller)
     struct kv_read_stats reads = kv_client_read_stats(m->client);
     uint64_t uptime_ms = (clock_now(m->clock) - m->stats.started) / NS_PER_MS;
     json_t *root = json_pack("{s:b}", "writeback", m->cache_config.writeback);
+    json_set_number(root, "writeback_volumes", cache_writeback_volumes(m->cache));
     const char *snapshot = m->root.route.snapshot;
     if (snapshot) json_object_set_new(root, "snapshot", json_string(snapshot));
     if (snapshot) json_set_number(root, "snapshot_tag", m->root.ino >> FS_TAG_SHIFT);

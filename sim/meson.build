@@ -14,8 +14,8 @@ sim_disk = files('disk.c')
 sim_cluster_lib = static_library('qfs_sim_cluster', 'report.c', commit_c, sim_disk, 'hot.c', 'store.c', 'stores.c', 'cluster.c', 'box.c', 'integers.c', 'agree.c', 'story.c',
   'workload/assigner.c', 'check/remains.c', 'check/losses.c', 'check/check_bands.c', 'check/check_log.c', 'check/check_thin.c', 'check/check_copies.c', 'check/check_history.c', 'check/check_reasons.c', 'check/check_snapshots.c', 'check/linear.c', 'workload/workload.c', 'workload/watchers.c', 'faults/faults.c', 'faults/nemesis.c', 'faults/nemesis_disk.c', 'faults/nemesis_members.c', 'swarm.c', 'scene.c',
   'check/check_locks.c', 'check/check_replica.c', 'workload/feature.c', 'workload/feature_admin.c', 'workload/feature_ops.c',
-  'mounts/actor.c', 'mounts/check.c', 'mounts/draw.c', 'mounts/entries.c', 'mounts/gate.c', 'mounts/rescued.c',
-  'mounts/run.c',
+  'mounts/actor.c', 'mounts/border.c', 'mounts/check.c', 'mounts/draw.c', 'mounts/entries.c', 'mounts/gate.c',
+  'mounts/rescued.c', 'mounts/run.c',
   include_directories: root, dependencies: [sim_dep, sim_codec_dep, cache_dep])
 sim_cluster_dep = declare_dependency(link_with: sim_cluster_lib, dependencies: [sim_dep, sim_codec_dep, cache_dep])
 

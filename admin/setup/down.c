@@ -16,6 +16,7 @@
 #include "admin/setup/up.h"
 #include "mount/mount.h"
 #include "admin/client/words.h"
+#include "mount/restart.h"
 #include "util/bare_point.h"
 #include "util/listing.h"
 #include "util/text.h"
@@ -43,12 +44,12 @@ static bool exits_on(pid_t pid, int signum, int fd, uint64_t ms)
     return unlocked_within(fd, ms);
 }
 
-/* The command line decides, because a mount has no record if the disk was full. */
+/* The process itself is examined, because a mount has no record if the disk was full. */
 static bool may_be_writeback(pid_t pid)
 {
     int count = 0;
     char **arguments = proc_arguments(pid, &count);
-    bool found = count == 0;
+    bool found = count == 0 || mount_has_written_back(pid);
     for (int i = 0; i < count; i++) found |= fnmatch("?(-*o|*,)writeback?(,*)", arguments[i], FNM_EXTMATCH) == 0;
     proc_arguments_free(arguments);
     return found;
@@ -75,6 +76,7 @@ int up_stop_mount(const char *pidfile, uint64_t wait_ms, bool force, const char 
         announce_wait(pid, wait_ms);
         gone = unlocked_within(fd, wait_ms - silent_ms);
     }
+    writeback = writeback || (!gone && mount_has_written_back(pid)); /* It may have begun in the meantime. */
     if (!gone && (force || !writeback)) {
         if (writeback) notice("killing the mount process %d; changes that it has not stored are lost", pid);
         proc_terminate_children(pid); /* Its guard would restart it. */
@@ -105,7 +107,8 @@ static int await_flush(const char *record, pid_t pid, uint64_t wait_ms)
 static int flush_mount(const char *record, const struct down_args *a, const char *remedy)
 {
     pid_t pid = pidfile_holder(record);
-    int err = pid > 0 && mount_record_is_writeback(record) ? await_flush(record, pid, a->wait_ms) : 0;
+    const bool writeback = pid > 0 && (mount_record_is_writeback(record) || mount_has_written_back(pid));
+    int err = writeback ? await_flush(record, pid, a->wait_ms) : 0;
     if (!err) return 0;
     if (a->force) return fail(0, "the mount process %d has not confirmed that its changes are stored", pid);
     return fail(EXIT_FAILED, "the mount process %d may hold unsaved changes (%s), so the nodes keep running. %s. %s",

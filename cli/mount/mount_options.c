@@ -47,6 +47,7 @@ static const struct option_row options[] = {
     {"strict", OPTION_ON, FIELD(mount.strict), "bypass all kernel caches; disables MAP_SHARED before Linux 6.6"},
     {"pagecache", OPTION_ON, FIELD(mount.pagecache), "speed up small reads; one that overlaps a write can be torn"},
     {"writeback", OPTION_ON, FIELD(mount.writeback), "let changes return before they are committed; fsync waits"},
+    {"nowriteback", OPTION_ON, FIELD(mount.no_writeback), "commit every change at once, also in write-back volumes"},
     {"exclusive", OPTION_ON, FIELD(exclusive), "keep other exclusive mounts off the volume, and end if it is lost"},
     {"inotify", OPTION_ON, FIELD(mount.inotify), "report the changes of other machines to inotify (root only)"},
     {"nodbguard", OPTION_ON, FIELD(mount.no_database_guard),
@@ -198,8 +199,9 @@ int mount_config_finish(struct mount_config *config)
         return usage_error("mount", "-o cache must be 0 or at least 1M; give the size a unit, as in cache=256M");
     if (o->pagecache && (o->strict || o->cache_bytes == 0))
         return usage_error("mount", "-o pagecache cannot be combined with strict or cache=0; omit one of them");
-    if (o->writeback && (o->cache_bytes == 0 || o->sync || o->dirsync))
-        return usage_error("mount", "-o writeback cannot be combined with cache=0, sync or dirsync; omit one of them");
+    if (o->writeback && (o->cache_bytes == 0 || o->sync || o->dirsync || o->no_writeback))
+        return usage_error(
+            "mount", "-o writeback cannot be combined with cache=0, sync, dirsync or nowriteback; omit one of them");
     if (o->cache_bytes >= memory_limit() && !config->remount)
         notice("warning: -o cache exceeds the %" PRIu64 " MiB that this process may use", memory_limit() / MIB);
     /* Refusing this combination in /etc/fstab could stop a machine from booting. */

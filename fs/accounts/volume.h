@@ -33,7 +33,7 @@ struct fs_volume {
     bool parity;               /* Its data may be stored with parity. A volume never loses this. */
     bool no_standby;           /* Standbys do not get its files (fs/snapshots/unsent.h). */
     bool unfinished;           /* A command has begun to replace its files, so no mount can hold it. */
-    uint8_t write_mode;        /* of the mounts for containers: FS_VOLUME_WRITEBACK, FS_VOLUME_NO_WRITEBACK or 0 */
+    uint8_t write_mode;        /* FS_VOLUME_WRITES_BACK, one of its two flags for the mounts of containers, or 0 */
     uint64_t predecessor;      /* the deleted volume that it was restored from, or 0 */
 };
 
@@ -47,6 +47,7 @@ enum {
     FS_VOLUME_NO_WRITEBACK = 64,
     FS_VOLUME_NO_STANDBY = 128, /* from LEVEL_0_15 */
     FS_VOLUME_WRITE_MODES = FS_VOLUME_WRITEBACK | FS_VOLUME_NO_WRITEBACK,
+    FS_VOLUME_WRITES_BACK = FS_VOLUME_WRITE_MODES, /* Every mount writes back in it, from LEVEL_0_15. */
     /* These need that level. */
     FS_VOLUME_OPTIONS_0_13 = FS_VOLUME_EXCLUSIVE | FS_VOLUME_PARITY | FS_VOLUME_UNFINISHED | FS_VOLUME_WRITE_MODES,
     /* Archives and the records of standbys have these as one number. */
@@ -83,6 +84,8 @@ int fs_volume_set(struct fs *fs, uint64_t id, struct fs_amount limit);
 int fs_volume_delete(struct fs *fs, const struct fs_ctx *ctx, uint64_t parent, struct slice name);
 /* Turns FS_VOLUME_EXCLUSIVE, FS_VOLUME_UNFINISHED or FS_VOLUME_NO_STANDBY of an existing volume on or off. */
 void fs_volume_switch(struct fs *fs, uint64_t id, uint32_t option, bool on);
+/* Fails with ENODEV if the directory is not a volume. */
+int fs_volume_set_write_mode(struct fs *fs, uint64_t id, uint8_t mode);
 /* An unfinished volume can have a text that says how to finish it. An empty one removes it. */
 #define FS_VOLUME_ADVICE_MAX 1024u
 struct slice fs_volume_advice(const struct fs *fs, uint64_t id);

@@ -85,6 +85,15 @@ bool fs_has_parity_volume(const struct fs *fs)
     return false;
 }
 
+int fs_volume_set_write_mode(struct fs *fs, uint64_t id, uint8_t mode)
+{
+    struct fs_volume volume;
+    if (!fs_volume_get(fs, id, &volume)) return -ENODEV;
+    volume.write_mode = mode;
+    fs__volume_put(fs->map, &volume);
+    return 0;
+}
+
 struct slice fs_volume_advice(const struct fs *fs, uint64_t id)
 {
     struct key k;

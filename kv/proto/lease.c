@@ -112,7 +112,7 @@ int64_t kv_lease_update_time(struct slice update)
 static void code_image(struct codec c, struct kv_lease_image *image)
 {
     code_u64(c, image->ino);
-    code_at_most(c, image->kind, KV_IMAGE_PASSED);
+    code_at_most(c, image->kind, KV_IMAGE_MODE);
     code_at_most(c, image->level, KV_LEASE_EXCLUSIVE);
     code_slice32(c, image->inode);
     code_slice32(c, image->entries);

@@ -31,6 +31,7 @@ enum kv_lease {
 #define KV_LEASE_WANT_INOS 1u /* LEASE_ACQUIRE: replace the holder's range of inode numbers. */
 #define KV_LEASE_VOLUMES   2u /* LEASE_ACQUIRE: the holder obeys the rules of volumes. */
 #define KV_LEASE_PASSAGES  4u /* LEASE_ACQUIRE: the holder obeys KV_IMAGE_PASSED. */
+#define KV_LEASE_BY_VOLUME 8u /* LEASE_ACQUIRE: the holder writes back where KV_IMAGE_MODE says so; from 0.15.0. */
 #define KV_LEASE_NO_WAIT   1u /* LEASE_POLL: reply at once. */
 
 /* From level 0.5.0, the upper half of some flags is a number. In LEASE_ACQUIRE it is the holder's page size, or 0: a
@@ -98,6 +99,7 @@ enum kv_image_kind {
     KV_IMAGE_FULL,    /* This volume is nearly full, so all exclusive leases in it are recalled. */
     KV_IMAGE_LIMIT,   /* `ino` is the number of leases that the holder may have. It needs a page size to get this. */
     KV_IMAGE_PASSED,  /* Follows an exclusive grant. Others keep KV_LEASE_NAME, which no streamed change may break. */
+    KV_IMAGE_MODE,    /* The request concerns this volume. It writes back if `level` is KV_LEASE_EXCLUSIVE. */
 };
 struct kv_lease_image {
     uint64_t ino;

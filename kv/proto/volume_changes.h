@@ -10,6 +10,12 @@
 /* Its reply is for fs_volume_settings_decode(), and is about the volume that contains the inode. */
 struct kv_op kv_op_volume_settings(uint64_t ino);
 
+/* To end write-back, send it twice. The second one returns when the mounts have committed their changes. */
+static inline struct kv_op kv_op_write_mode(uint64_t volume, uint8_t mode)
+{
+    return (struct kv_op){.code = KV_VOLUME_WRITE_MODE, .ino = volume, .flags = mode};
+}
+
 /* The parts of the settings, in the order in which they must be changed. */
 enum kv_volume_part {
     KV_PART_STANDBY,
@@ -17,6 +23,7 @@ enum kv_volume_part {
     KV_PART_ACCOUNT,
     KV_PART_LIMITS,
     KV_PART_SCHEDULE,
+    KV_PART_WRITE_MODE,
     KV_VOLUME_PARTS
 };
 /* Returns false if the part needs no change. The operation borrows from `wants`. */

@@ -21,7 +21,7 @@
     X(FILES, volume.limit.files, "files", "--files", NULL, false) \
     X(RETAINED, account.retained, "retained", "--retained", NULL, false) \
     X(EXEMPT, account.given, "user-quotas", "--no-user-quotas", NULL, false) \
-    X(WRITEBACK, volume.write_mode, "writeback", "its setting for writeback", NULL, true) \
+    X(WRITEBACK, volume.write_mode, "writeback", "its setting for writeback", NULL, false) \
     X(NO_STANDBY, volume.no_standby, "standby", "--no-standby", "no standby", false) \
     X(PARITY, volume.parity, "parity", "--parity", "parity", true) \
     X(UNSCHEDULED, unscheduled, "scheduled-snapshots", "--no-scheduled-snapshots", "no scheduled snapshots", false) \

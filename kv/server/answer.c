@@ -156,7 +156,8 @@ void kv__query_drop(struct kv__query *q)
 static bool needs_time(const struct kv__query *q)
 {
     enum kv_code code = q->op.code;
-    return q->conn->mount_mode & KV_MOUNT_WRITEBACK && !kv_is_change(code) && !kv__any_node_op(code) && code != KV_LEASE_POLL;
+    if (kv_is_change(code) || kv__any_node_op(code) || code == KV_LEASE_POLL) return false;
+    return q->conn->mount_mode & KV_MOUNT_WRITEBACK || kv__leases_by_volume(q->server, q->call.session);
 }
 
 void kv__query_answer(struct kv__query *q, const struct kv_reply *reply)

@@ -27,6 +27,7 @@ struct cache_wanted {
     struct buf requests, postponed;
     uint32_t lookups; /* that have postponed a request or used a guess */
     uint64_t sent_at;
+    struct list acquisitions; /* in flight */
 };
 
 struct acquisition {
@@ -133,7 +134,7 @@ void cache__note_attributes(struct cache *c, const struct fs_attr *attr)
 
 uint64_t cache__asking_since(const struct cache *c)
 {
-    const struct list *all = &c->leases.acquisitions;
+    const struct list *all = &c->leases.wanted->acquisitions;
     return list_empty(all) ? c->now : container_of(all->next, struct acquisition, link)->sent;
 }
 
@@ -210,6 +211,9 @@ static void apply_image(struct cache *c, const struct kv_lease_image *image)
         break;
     case KV_IMAGE_FULL:
         leave_volume(c, image->ino);
+        break;
+    case KV_IMAGE_MODE:
+        if (cache__take_mode(c, image, cache__loss_unreported(c))) leave_volume(c, image->ino);
         break;
     case KV_IMAGE_GRANTED:
     case KV_IMAGE_CREATED:
@@ -293,18 +297,18 @@ void cache__send_wanted(struct cache *c)
     a->call.op = (struct kv_op){.code = KV_LEASE_ACQUIRE, .off = c->epoch.id, .data = buf_slice(&a->requests)};
     a->call.op.flags = KV_LEASE_VOLUMES | (l->inos == INOS_WANTED ? KV_LEASE_WANT_INOS : 0);
     a->call.op.flags |= cache__page_entries(c) << KV_LEASE_COUNT_SHIFT;
-    a->call.op.flags |= KV_LEASE_PASSAGES;
+    a->call.op.flags |= KV_LEASE_PASSAGES | (c->volumes ? KV_LEASE_BY_VOLUME : 0);
     l->wanted->requests = (struct buf){0};
     l->wanted->sent_at = c->now;
     if (l->inos == INOS_WANTED) l->inos = INOS_REQUESTED;
-    list_push_back(&l->acquisitions, &a->link);
+    list_push_back(&l->wanted->acquisitions, &a->link);
     kv_call(c->client, &a->call);
 }
 
 void cache__withdraw_exclusive(struct cache *c)
 {
     struct kv_lease_request request;
-    list_for_each(link, &c->leases.acquisitions)
+    list_for_each(link, &c->leases.wanted->acquisitions)
     {
         struct reader in = reader_of(buf_slice(&container_of(link, struct acquisition, link)->requests));
         while (kv_lease_request_next(&in, &request))
@@ -312,15 +316,17 @@ void cache__withdraw_exclusive(struct cache *c)
     }
 }
 
+bool cache__is_acquiring(const struct cache *c) { return !list_empty(&c->leases.wanted->acquisitions); }
+
 void cache__acquisitions_init(struct cache *c)
 {
     c->leases.wanted = xcalloc(1, sizeof *c->leases.wanted);
-    list_init(&c->leases.acquisitions);
+    list_init(&c->leases.wanted->acquisitions);
 }
 
 void cache__acquisitions_free(struct cache *c)
 {
-    struct list *all = &c->leases.acquisitions;
+    struct list *all = &c->leases.wanted->acquisitions;
     while (!list_empty(all)) kv_cancel(c->client, &container_of(all->next, struct acquisition, link)->call);
     buf_free(&c->leases.wanted->postponed);
     free(c->leases.wanted);

@@ -225,6 +225,7 @@ void cache_free(struct cache *c)
     cache__entries_free(&c->entries);
     buf_free(&c->leases.tight);
     omap_free(c->current_names);
+    if (c->volumes) omap_free(c->volumes);
     cache__programs_free(c);
     loans_free(c->kernel.names);
     free(c->kernel.searches);

@@ -5,6 +5,7 @@
  * answer for those inodes in the meantime. A change that meets another mount's lease fails without effect, waits for
  * the recall with LEASE_WAIT, and is sent again. */
 #include "base/scoped.h"
+#include "kv/proto/volume_changes.h"
 #include "mount/cache/request.h"
 
 #include "kv/proto/file_effect.h"
@@ -22,7 +23,8 @@
 static bool wants_new_file(const struct request *r)
 {
     const struct cache *c = r->cache;
-    if (!c->config.writeback || r->internal || !c->epoch.credit || c->epoch.state != EPOCH_ACTIVE) return false;
+    if (!cache_may_write_back(c, r->op.ino)) return false;
+    if (r->internal || !c->epoch.credit || c->epoch.state != EPOCH_ACTIVE) return false;
     list_for_each(link, &c->requests.sent)
     {
         if (request_of(link)->slow) return false;
@@ -64,7 +66,7 @@ static bool removes_names(const struct kv_op *op)
 static void make_blind(struct request *r)
 {
     /* A CREATE may find an existing file, whose attributes must include all local changes. */
-    bool reads_child = r->op.code == KV_CREATE && r->cache->config.writeback;
+    bool reads_child = r->op.code == KV_CREATE && cache_may_write_back(r->cache, r->op.ino);
     if (r->blind || !(reads_child || removes_names(&r->op))) return;
     r->blind = true;
     r->cache->requests.blind++;
@@ -230,6 +232,7 @@ static void take_outcome(struct request *r, const struct kv_reply *reply)
     if (removes_names(&r->op)) settle_loans(r, reply->update);
     const struct fs_attr before = cache__data_before(c, &r->op);
     cache__apply_update(c, reply->update, r->sent.time);
+    cache__learn_modes(&r->pinned, reply->update);
     cache__data_changed(c, &r->op, &before, reply);
     cache__note_rewrite(c, &r->op, reply);
     if (r->op.code == KV_RENAME) note_new_names(r);
@@ -389,6 +392,38 @@ static bool vet_rename(struct request *r)
     return true;
 }
 
+/* ---- the border of volumes that write back (modes.h) ---- */
+
+static void on_located(struct kv_call *call, const struct kv_reply *reply)
+{
+    struct request *r = call->arg;
+    r->in_flight = false;
+    if (reply->status == -EINTR || reply->status == -ETIMEDOUT) return cache__request_end(r, reply->status);
+    r->is_outside = cache__is_outside(cache__enter(r->cache), reply);
+    if (r->is_outside) r->failure = 0;
+    cache__request_proceed(r);
+}
+
+/* Before a request reports a loss, this asks whether it is outside. Returns false if there is nothing to ask. */
+static bool locate(struct request *r)
+{
+    const struct cache *c = r->cache;
+    const bool syncs_after_loss = r->op.code == 0 && (r->op.flags & CACHE_SYNC_LOCATES || cache__loss_unreported(c));
+    if (!r->border || !(r->failure || syncs_after_loss)) return false;
+    const struct kv_op op = kv_op_volume_settings(r->border);
+    r->border = 0;
+    send_op(r, &op, on_located);
+    return true;
+}
+
+static void finish_sync(struct request *r)
+{
+    struct cache *c = r->cache;
+    bool lost = r->op.flags & CACHE_SYNC_PEEK ? cache__loss_unreported(c) : cache__take_loss(c, r->op.ino);
+    if (!(r->op.flags & CACHE_SYNC_PEEK) && !r->is_outside) lost |= cache__take_loss(c, 0);
+    cache__request_finish(r, &(struct kv_reply){.status = lost || r->failure ? -EIO : 0, .off = r->is_outside});
+}
+
 /* ---- waiting for the stream ---- */
 
 /* No lease can be returned while a slow write occupies the link, so readers must not need one back. */
@@ -404,7 +439,8 @@ static void send_request(struct request *r)
     struct cache *c = r->cache;
     check(r->chunk <= c->stream.committed);
     if (r->op.code == KV_RELEASE) release_orphans(c, r->op.data);
-    r->slow = r->op.code == KV_WRITE && c->config.writeback && cache__stream_too_slow(c, &r->op);
+    const bool has_stream = c->config.writeback || cache_writeback_volumes(c);
+    r->slow = r->op.code == KV_WRITE && has_stream && cache__stream_too_slow(c, &r->op);
     if (r->slow) give_up_exclusive(c);
     struct kv_op op = r->op;
     if (op.code == KV_CREATE && wants_new_file(r)) op.flags |= KV_LEASE_NEW_FILE;
@@ -438,12 +474,12 @@ void cache__send_queued(struct cache *c)
 void cache__request_proceed(struct request *r)
 {
     struct cache *c = r->cache;
-    if (r->chunk > c->stream.committed || (r->op.code == 0 && cache__rescue_busy(c))) {
+    if (r->chunk <= c->stream.committed && locate(r)) return;
+    if (r->chunk > c->stream.committed || (r->op.code == 0 && !r->is_outside && cache__rescue_busy(c))) {
         if (r->chunk > c->stream.sent) cache__stream_flush(c);
         cache__request_wait(r, &c->requests.draining);
     } else if (r->op.code == 0) {
-        bool lost = r->op.flags & CACHE_SYNC_PEEK ? cache__loss_unreported(c) : cache__take_loss(c, r->op.ino);
-        cache__request_end(r, lost || r->failure ? -EIO : 0);
+        finish_sync(r);
     } else if (r->failure) {
         cache__request_end(r, r->failure);
     } else if (r->op.code == KV_LINK && cache__damaged(c, r->op.ino)) {
@@ -477,7 +513,8 @@ void cache__request_forward(struct request *r)
     if (kv_is_change(r->op.code)) {
         end_names(r->cache, &r->op);
         pin(r);
-        r->chunk = r->cache->stream.last_change;
+        r->border = r->internal ? 0 : cache__border_inode(r->cache, &r->op);
+        r->chunk = r->border && cache__is_beside_stream(r->cache, r->border) ? 0 : r->cache->stream.last_change;
         r->vetted = 0;
     } else {
         order_query(r);

@@ -383,7 +383,7 @@ enum verdict cache__try_local(struct cache *c, const struct kv_op *op, bool may_
         verdict = try_query(c, op, may_ask, reply);
     } else if (op->code == KV_COPY_RANGE) {
         verdict = try_copy(c, op, may_ask, reply);
-    } else if (c->config.writeback && c->epoch.credit) {
+    } else if (c->epoch.credit && cache_writes_back(c, op->ino)) {
         const bool is_conditional = op->code == KV_WRITE && op->flags & (KV_CONDITIONAL | KV_IF_LEASED);
         verdict = (is_conditional ? try_conditional_write : try_change)(c, op, may_ask, reply);
     }

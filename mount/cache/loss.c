@@ -168,11 +168,7 @@ bool cache__loss_unreported(const struct cache *c)
     return load(c->losses.unsynced, key_of(&any_inode), &unused);
 }
 
-bool cache__take_loss(struct cache *c, uint64_t ino)
-{
-    bool lost = unmark(c, c->losses.unsynced, key_of(&ino));
-    return unmark(c, c->losses.unsynced, key_of(&any_inode)) || lost;
-}
+bool cache__take_loss(struct cache *c, uint64_t ino) { return unmark(c, c->losses.unsynced, key_of(&ino)); }
 
 /* ---- renames and links ---- */
 

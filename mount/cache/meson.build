@@ -17,6 +17,7 @@ cache_sources = files(
   'loans.c',
   'local.c',
   'loss.c',
+  'modes.c',
   'overlay.c',
   'pace.c',
   'paths.c',

@@ -114,6 +114,8 @@ static void retry(struct request *r)
 {
     struct cache *c = r->cache;
     if (!r->failure && yields_link(c, &r->op)) return request_move(r, &c->requests.stalled);
+    const bool may_be_outside = r->failure && r->op.code == KV_WRITE && c->volumes;
+    if (r->writes_through || may_be_outside) return cache__request_forward(r);
     struct kv_reply reply = {.status = r->failure};
     enum verdict verdict = r->failure ? VERDICT_DONE : cache__try_local(c, &r->op, ++r->attempts < ASKS_MAX, &reply);
     if (verdict != VERDICT_STALL && r->op.code == KV_WRITE) c->requests.last_writer = r->op.caller.uid;
@@ -196,7 +198,7 @@ void cache__fail_dependents(struct cache *c)
 
 /* ---- the interface ---- */
 
-void cache_call(struct cache *c, struct kv_call *call)
+static void submit(struct cache *c, struct kv_call *call, bool writes_through)
 {
     struct kv_reply reply;
     cache__enter(c);
@@ -215,7 +217,9 @@ void cache_call(struct cache *c, struct kv_call *call)
     if (kv_kind_of(call->op.code) == KV_KIND_FILE_QUERY)
         ++*(verdict == VERDICT_DONE ? &c->stats.hits : &c->stats.misses);
     if (verdict != VERDICT_DONE) {
-        stall_or_forward(awaited_request_new(c, call, &call->op), verdict);
+        struct request *r = awaited_request_new(c, call, &call->op);
+        r->writes_through = writes_through;
+        stall_or_forward(r, verdict);
         return;
     }
     call->priv = NULL;
@@ -223,13 +227,13 @@ void cache_call(struct cache *c, struct kv_call *call)
     cache__deliver(c, call, &reply);
 }
 
+void cache_call(struct cache *c, struct kv_call *call) { submit(c, call, false); }
+
+/* A call that yields the link can outlast the news that its volume writes back. */
 void cache_write_through(struct cache *c, struct kv_call *call)
 {
     check(kv_is_change(call->op.code));
-    if (!c->config.writeback) {
-        cache_call(c, call);
-        return;
-    }
+    if (!c->config.writeback && !cache_writeback_volumes(c)) return submit(c, call, true);
     cache__trim(cache__enter(c));
     cache__epoch_step(c);
     cache__request_forward(request_new(c, call, &call->op));
@@ -239,8 +243,11 @@ void cache_sync(struct cache *c, struct kv_call *call)
 {
     const struct kv_op op = {.ino = call->op.ino, .flags = call->op.flags};
     struct request *r = awaited_request_new(cache__enter(c), call, &op);
-    cache__stream_syncing(c, op.ino);
-    r->chunk = c->stream.last_change;
+    r->border = cache__border_inode(c, &op);
+    if (!r->border || !cache__is_beside_stream(c, r->border)) {
+        cache__stream_syncing(c, op.ino);
+        r->chunk = c->stream.last_change;
+    }
     cache__request_proceed(r);
 }
 

@@ -12,8 +12,9 @@ struct request {
     struct kv_op op;  /* code 0: a sync */
     struct buf bytes; /* what `op` points to */
     struct kv_call call;
-    size_t savings; /* see kv_shrunk_fn */
-    bool internal;  /* The cache made the call, so the kernel does not learn of its effect. */
+    size_t savings;      /* see kv_shrunk_fn */
+    bool internal;       /* The cache made the call, so the kernel does not learn of its effect. */
+    bool writes_through; /* It must not complete locally. */
     bool in_flight;
     bool withdrawing;
     bool abandoned; /* The caller has gone, and `user` is a stand-in. */
@@ -23,6 +24,8 @@ struct request {
     unsigned attempts;
     enum cache_traffic traffic;
     uint64_t chunk;      /* must be committed first */
+    uint64_t border;     /* of cache__border_inode(), until the store has been asked about it */
+    bool is_outside;     /* No loss of the stream concerns it (modes.h). */
     unsigned vetted;     /* how many names of a RENAME are known not to refer to damaged files */
     uint64_t vetting;    /* the inode of the last of them, which may be a directory that holds some */
     bool overtakes;      /* It is a LOOKUP that does not wait for changes of the child. */

@@ -336,8 +336,7 @@ static void fetch_ahead(struct cache *c, bool wraps)
 
 void cache__scans_continue(struct cache *c)
 {
-    if (c->epoch.state != EPOCH_ACTIVE || !list_empty(&c->leases.acquisitions) || !in_period(c, c->scans.period))
-        return;
+    if (c->epoch.state != EPOCH_ACTIVE || cache__is_acquiring(c) || !in_period(c, c->scans.period)) return;
     for (enum scan_kind kind = 0; kind < SCAN_KINDS; kind++)
         if (c->scans.of[kind].backlog != SCAN_COMPLETE) look_ahead(c, kind, false);
     if (c->scans.reads->incomplete) fetch_ahead(c, false);

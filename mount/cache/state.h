@@ -14,6 +14,7 @@
  *   loans.c     names that the kernel has      turns.c     shares the link between users
  *   snapshots.c metadata of named snapshots    tour.c      reads their directories ahead
  *   gaps.c      lets small calls pass a copy   forecast.c  limits the small files fetched ahead
+ *   modes.c     volumes that write back
  *   tenure.c    leases of mapped files        programs.c  leases of running programs
  *
  * An entry has two lease levels. The cache relies on `level`. The store will record `held` when it has applied the
@@ -47,7 +48,8 @@
  *  4. A local change uses only entries that are EXCLUSIVE and not pinned.
  *  5. An entry is not freed while it is held, pinned or dirty.
  *  6. committed <= sent, and every chunk after `committed` is in memory.
- *  7. A synchronous change is sent only when the local changes that preceded its call have settled.
+ *  7. A synchronous change is sent only when the local changes that preceded its call have settled, unless it is
+ *     outside their volumes (modes.h).
  *  8. An epoch ends only when the stream has settled, so all uncommitted changes belong to one epoch.
  *  9. Local changes are made, and chunks are sent, only while the stream is flowing (stream.h). */
 #ifndef QFS_CACHE_STATE_H
@@ -57,6 +59,7 @@
 #include "mount/cache/cache.h"
 #include "mount/cache/holes.h"
 #include "mount/cache/listing.h"
+#include "mount/cache/modes.h"
 #include "mount/cache/paths.h"
 #include "mount/cache/pattern.h"
 #include "mount/cache/ranges.h"
@@ -109,6 +112,7 @@ struct entry {
     uint64_t chunk;      /* the last chunk with a change of the inode */
     bool unlinked;       /* A local change has removed its last name. */
     bool is_wanted;      /* The mount wants its lease, so it is not returned for being idle (tenure.h). */
+    bool wrote_back;     /* Its last synchronous change was in a volume that writes back. */
     bool delays_return;  /* of cache_delay_return() */
     uint64_t tenure;     /* of the lease that `held` stands for */
     uint64_t used, changed;
@@ -175,7 +179,6 @@ struct leases {
     struct buf tight;        /* the accounts whose growth is synchronous (kv/proto/tight.h); empty without quotas */
     struct fs_amount growth; /* of all accounts since the chunk `grown_after`, without writes (quota.c) */
     uint64_t grown_after;
-    struct list acquisitions;
     struct list exclusive; /* entries, least recently changed first */
     struct list deferred;  /* passages, and entries whose return waits for a kernel timeout */
 };
@@ -215,6 +218,7 @@ struct cache {
     struct entries entries;
     struct omap *current_names; /* (directory, first name) to the last name of a range (listing.c) */
     struct cache_programs *programs;
+    struct omap *volumes; /* those that write back; NULL unless the mount follows them (modes.h) */
     struct scans scans;
     struct cache_snapshots *snapshots;
     struct ranges data;
@@ -330,6 +334,7 @@ void cache__send_wanted(struct cache *c);
 void cache__apply_update(struct cache *c, struct slice update, uint64_t sent);
 /* Gives up the exclusive leases that have been requested but not granted yet. */
 void cache__withdraw_exclusive(struct cache *c);
+bool cache__is_acquiring(const struct cache *c);
 void cache__acquisitions_init(struct cache *c);
 void cache__acquisitions_free(struct cache *c);
 

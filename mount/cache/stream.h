@@ -163,7 +163,7 @@ void cache__losses_free(struct cache *c);
 void cache__lose_changes(struct cache *c, const char *reason);
 /* Whether the next sync of any inode has a loss to report. */
 bool cache__loss_unreported(const struct cache *c);
-/* Whether a sync of the inode has a loss to report. The loss then counts as reported. */
+/* Whether a sync of the inode, or with 0 any sync, has a loss to report. The loss then counts as reported. */
 bool cache__take_loss(struct cache *c, uint64_t ino);
 /* A damaged file must not be renamed or linked, because it could replace a good one. */
 bool cache__damaged(const struct cache *c, uint64_t ino);

@@ -3,6 +3,7 @@
  * No call waits for a hint. Hints are sent in batches, after the changes that precede them, and they stay in the ledger
  * until they are committed. An empty batch announces that this session sends hints, so that a watching mount does not
  * take a pause in its writes for a close. */
+#include "mount/cache/modes.h"
 #include "mount/state.h"
 
 #include "kv/proto/close.h"
@@ -128,7 +129,7 @@ void mount__hints_before_change(struct request *r)
         h->announcement = (struct kv_call){.op.code = KV_FEED_CLOSED, .done = on_announced, .arg = h};
         kv_call(m->client, &h->announcement);
     }
-    if (m->cache_config.writeback || !h->slots.n || h->calling) return;
+    if (!h->slots.n || h->calling || cache_writes_back(m->cache, mount__inode_of(r->call.op.ino))) return;
     if (removes_name || clock_now(m->clock) >= h->not_before) send_batch(m);
 }
 

@@ -1,4 +1,5 @@
 /* ops_name.c - operations on names: lookup, forget, mknod and its kin, link, unlink, rmdir, rename, readlink. */
+#include "mount/cache/modes.h"
 #include "mount/journals.h"
 #include "mount/kernel/checks.h"
 #include "mount/kernel/mappings.h"
@@ -292,7 +293,7 @@ void mount__op_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
     r->call.op.name = slice_str(name);
     r->call.op.flags = HELD;
     mount__dentry_key(&r->dentry[0], parent, name);
-    if (r->m->cache_config.writeback) listers__removed_file(&r->m->listers, fuse_req_ctx(req)->pid);
+    if (cache_writes_back(r->m->cache, mount__inode_of(parent))) listers__removed_file(&r->m->listers, fuse_req_ctx(req)->pid);
     send_removal(r);
 }
 

@@ -1,6 +1,7 @@
 /* ops_sync.c - fsync, and the other ways to wait until changes are committed. */
 #include <unistd.h>
 
+#include "mount/cache/modes.h"
 #include "mount/caller/thread.h"
 #include "mount/journals.h"
 #include "mount/lost_writers.h"
@@ -13,6 +14,7 @@ static void on_committed(struct kv_call *call, const struct kv_reply *reply)
     static const struct kv_reply lost = {.status = -EIO};
     struct request *r = call->arg;
     struct mount_ledger *ledger = r->m->ledger.head;
+    if (reply->off) return r->finish(r, reply); /* The file is outside the volumes that write back. */
     if (reply->status >= 0 && ledger->loss_unreported) reply = &lost;
     if (reply->status == -EIO) ledger->loss_unreported = false;
     r->finish(r, reply);
@@ -24,6 +26,8 @@ void mount__commit(struct request *r, uint64_t ino, void (*finish)(struct reques
     r->must_complete = true;
     r->finish = finish;
     r->call = (struct kv_call){.op.ino = ino, .deadline = mount__deadline(r->m), .done = on_committed, .arg = r};
+    if (r->m->ledger.head->loss_unreported || mount__slot(&r->m->ledger, r->fi.fh)->loss_unreported)
+        r->call.op.flags = CACHE_SYNC_LOCATES;
     kept_sync(r->m->kept, &r->call);
 }
 
@@ -31,7 +35,7 @@ void mount__commit(struct request *r, uint64_t ino, void (*finish)(struct reques
 static void finish_fsync(struct request *r, const struct kv_reply *reply)
 {
     struct slot *handle = mount__slot(&r->m->ledger, r->fi.fh);
-    bool lost = handle->fenced || handle->loss_unreported;
+    bool lost = handle->fenced || (handle->loss_unreported && !reply->off);
     handle->loss_unreported = false;
     mount__reply_err(r, mount__writers_synced(r, lost ? -EIO : reply->status));
 }

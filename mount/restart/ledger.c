@@ -1,6 +1,7 @@
 /* ledger.c - the memory file that outlives the mount process. See restart.h and ledger.h. */
 #include "mount/ledger.h"
 #include "mount/cache/cache.h"
+#include "mount/caller/thread.h"
 #include "util/fatal.h"
 
 #include <fcntl.h>
@@ -12,6 +13,7 @@
 #include <unistd.h>
 
 #define MAGIC     "QFSMOUNT"
+#define FILE_NAME "quorumfs-ledger"
 #define SLOTS_MIN 128u
 
 _Static_assert(sizeof(struct mount_ledger) == 2968 && sizeof(struct slot) == 32, "a new layout needs a new version");
@@ -27,7 +29,7 @@ int mount_ledger_create(void)
 {
     const struct mount_ledger head = {
         .magic = MAGIC, .version = MOUNT_LEDGER_VERSION, .device_fd = -1, .guard_fd = -1, .pidfile_fd = -1};
-    int fd = memfd_create("quorumfs-ledger", MFD_CLOEXEC);
+    int fd = memfd_create(FILE_NAME, MFD_CLOEXEC);
     fatal_unless(fd >= 0 && ftruncate(fd, LEDGER_HEADER_BYTES) == 0, "create the mount's memory file");
     fatal_unless(pwrite(fd, &head, sizeof head, 0) == sizeof head, "write the mount's memory file");
     return fd;
@@ -40,6 +42,16 @@ struct mount_ledger *mount_ledger_map(int fd)
     if (memcmp(head.magic, MAGIC, sizeof head.magic) != 0) return NULL;
     if (head.version < MOUNT_LEDGER_FLOOR || head.version > MOUNT_LEDGER_VERSION) return NULL;
     return map(fd, sizeof head, 0);
+}
+
+bool mount_has_written_back(pid_t process)
+{
+    struct mount_ledger head;
+    const int fd = thread__open_memory_file(process, FILE_NAME);
+    if (fd < 0) return false;
+    const bool has_changed = pread(fd, &head, sizeof head, 0) == sizeof head && head.changed > 0;
+    close(fd);
+    return has_changed;
 }
 
 void mount_ledger_unmap(struct mount_ledger *ledger) { munmap(ledger, sizeof *ledger); }

@@ -96,7 +96,8 @@ static int capture_reply(struct mount *m, struct slice request, struct init_repl
 
 static int send_reply(struct mount *m, uint64_t offered, struct init_reply *reply)
 {
-    uint64_t flags = offered & (patched_flags | FUSE_INIT_EXT | (m->cache_config.writeback ? INIT_HAS_SYNCFS : 0));
+    uint64_t flags = offered & (patched_flags | FUSE_INIT_EXT |
+                                (m->cache_config.writeback || m->ledger.head->follows_volumes ? INIT_HAS_SYNCFS : 0));
     reply->init.flags |= (uint32_t)flags;
     reply->init.flags2 |= (uint32_t)(flags >> 32);
     reply->init.max_pages = mount__request_pages(MOUNT_IO_MAX, (unsigned)getpagesize());

@@ -4,6 +4,7 @@
  * replies when the store has answered; the kernel's end of the connection (ENODEV) is the end. Nothing here waits:
  * unmounting, which can need answers from this very mount, runs on a thread of its own. */
 #include "mount/activity.h"
+#include "mount/cache/modes.h"
 #include "mount/exclusive.h"
 #include "mount/ops/ops_holding.h"
 #include "mount/kernel/caching.h"
@@ -140,6 +141,7 @@ int mount_new(struct clock *clock, const struct mount_options *o, struct mount *
     m->taken_over = m->ledger.head->device != 0;
     if (m->taken_over) m->point = strdup(o->mountpoint);
     if (!m->taken_over) m->ledger.head->quickstat = o->quickstat;
+    m->ledger.head->follows_volumes = !o->no_writeback && !o->shared_locks_only && !o->sync && !o->dirsync;
     int err = o->inotify && !m->taken_over ? mount__inotify_check(o, why) : 0;
     if (!err && !m->taken_over) err = mount__place_prepare(o, false, &m->point, why);
     if (!err) err = connect_to_kernel(m, o, why);
@@ -177,6 +179,7 @@ void mount_start(struct mount *m, struct kv_client *client)
     m->stats.started = clock_now(m->clock);
     m->cache_config.hooks.lease_ends = mount__mappings_lease_ends;
     m->cache = cache_new(m->clock, client, &m->cache_config);
+    if (m->ledger.head->follows_volumes) cache_follow_volumes(m->cache);
     m->kept = kept_new(m->cache);
     kept_watch_unlinks(m->kept, release_deleted_files, m);
     kept_watch_changes(m->kept, note_kept_change, m);

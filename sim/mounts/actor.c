@@ -1,22 +1,16 @@
 /* actor.c - a simulated mount: the production cache and client, a model of the kernel's cache, and threads that make
  * calls and record the replies. */
+#include "mount/cache/modes.h"
 #include "sim/mounts/world.h"
 
 #include <stdlib.h>
 
-#include "sim/check/check_log.h"
 #include "sim/codec.h"
 
 #define THINK_NS   (2 * NS_PER_MS)
 #define SMALL_READ 100u /* Most files are smaller than KV_SMALL_READ. */
 #define LOOK_CALLS 10u  /* A watcher makes about so many calls in a row. */
 #define REST_NS    (3 * NS_PER_S)
-
-uint64_t sim__tick(struct world *w)
-{
-    while (w->applied.n / sizeof(uint64_t) <= sim_applied_begun(w->cluster->checks)) put_u64(&w->applied, ++w->tick);
-    return ++w->tick;
-}
 
 /* ---- the kernel ---- */
 
@@ -150,6 +144,8 @@ static void on_done(struct kv_call *call, const struct kv_reply *reply)
     sim_say(a->world->cluster, "mount %u: call %zu, %s of %llu: status %d, inode %llu%s", a->life, t->event,
             code ? kv_code_name(code) : "sync", (unsigned long long)call->op.ino, reply->status,
             (unsigned long long)reply->attr.ino, reply->index ? "" : " (local)");
+    const char *violation = sim__border_observe(a->world->border, &call->op, reply, event);
+    if (violation) sim__reject(a->world, event, violation);
     if (event->epoch) memset(a->loans, 0, sizeof a->loans);
     end_change(t, reply->status >= 0);
     if (code == KV_LOOKUP || code == KV_GETATTR) borrow(t, reply);
@@ -165,6 +161,7 @@ static struct event *record(struct thread *t)
     t->event = w->nevents++;
     struct event *event = &w->events[t->event];
     *event = (struct event){.life = t->actor->life, .invoked = sim__tick(w), .invoked_ms = sim_ms(w->cluster)};
+    event->is_spared = sim__border_spares(w->border, &t->call.op);
     if (t->call.op.code) kv_op_encode(&t->call.op, &event->op, NULL);
     return event;
 }
@@ -182,6 +179,12 @@ static void add_cache_stats(const struct actor *a)
     sums->reported_losses += stats.losses;
 }
 
+static void start_cache(struct actor *a)
+{
+    a->cache = cache_new(sim__clock_of(a), a->client, &a->config);
+    if (a->world->border) cache_follow_volumes(a->cache);
+}
+
 /* As in `mount --upgrade`, a new cache continues the session, and the kernel keeps what it has. */
 static void try_upgrade(struct actor *a)
 {
@@ -190,7 +193,7 @@ static void try_upgrade(struct actor *a)
         if (a->threads[i].busy) return;
     add_cache_stats(a);
     cache_free(a->cache);
-    a->cache = cache_new(sim__clock_of(a), a->client, &a->config);
+    start_cache(a);
     cache_unpause(a->cache);
     a->life = ++a->world->lives;
     a->local_changes = 0;
@@ -276,7 +279,7 @@ void sim__actor_start(struct actor *a)
     a->config.trace = &c->trace;
     a->client = kv_client_new(sim_net_door(c->net, a->proc), sim__clock_of(a), &config);
     if (prng_chance(&w->rng, 85)) kv_client_read_nearby(a->client, prng_chance(&w->rng, 70) ? 0 : SMALL_READ);
-    a->cache = cache_new(sim__clock_of(a), a->client, &a->config);
+    start_cache(a);
     for (struct thread *t = a->threads; t < a->threads + w->nthreads; t++) {
         *t = (struct thread){.actor = a, .timer = {.fire = on_turn, .arg = t}};
         schedule(t);

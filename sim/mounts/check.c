@@ -165,7 +165,7 @@ static void check_lateness(struct checker *k, const struct event *late)
     for (struct event *e = w->events; e < w->events + w->nevents; e++) {
         if (e->life != late->life || e->returned <= late->returned || e->returned > applied_tick(k)) continue;
         e->excused |= !e->from_cluster;
-        if (e->op.n == 0 && e->status == 0 && e->invoked > late->returned)
+        if (e->op.n == 0 && !e->is_spared && e->status == 0 && e->invoked > late->returned)
             sim__reject(w, e, "a sync succeeded before a late change was applied");
     }
 }
@@ -219,6 +219,8 @@ static void add_record(struct checker *k, struct kv_lease_record *change, uint64
         if (!slice_eq(step.change.op, buf_slice(&e->op)))
             sim__reject(k->world, e, "the stream skipped or reordered a change");
         if (late) check_lateness(k, e);
+        if (!late && sim__border_was_turned_off(k->world->border, e->returned, applied_tick(k)))
+            sim__reject(k->world, e, "write-back was turned off before a change was committed");
         add_step(k, step);
     }
 }
@@ -307,12 +309,13 @@ static void check_loss(struct checker *k, struct event *lost)
     for (struct event *e = w->events; e < w->events + w->nevents; e++) {
         if (e->life != lost->life || e->returned <= lost->returned) continue;
         bool later = e->invoked > lost->returned;
-        bool decisive = e->op.n == 0 && (e->status == -EIO || (later && e->status == 0));
+        bool decisive = e->op.n == 0 && !e->is_spared && (e->status == -EIO || (later && e->status == 0));
         if (decisive && (!next_sync || e->returned < next_sync->returned)) next_sync = e;
         if (e->losses != lost->losses) continue;
         e->excused = true;
         is_last &= !e->epoch;
-        if (later && e->committed) sim__reject(w, e, "a change survived although an earlier one was lost");
+        if (later && e->committed && !e->is_spared)
+            sim__reject(w, e, "a change survived although an earlier one was lost");
     }
     if (next_sync && next_sync->status == 0) sim__reject(w, next_sync, "a sync succeeded although a change was lost");
     const struct step step = {.tick = lost->returned, .event = lost, .ends_loss = true};

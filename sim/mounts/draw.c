@@ -25,6 +25,8 @@ static struct slice some_name(struct actor *a) { return slice_of(&names[below(a,
 static uint64_t some_of(struct actor *a, const uint64_t *known)
 {
     uint64_t ino = known[below(a, a->world->known)];
+    const uint64_t outside = sim__border_outside(a->world->border);
+    if (outside && known == a->dirs && chance(a, 15)) return outside;
     return ino && chance(a, 90) ? ino : a->top;
 }
 
@@ -149,7 +151,7 @@ static struct kv_op name_op(struct actor *a, bool change)
     op.code = change ? changes[below(a, sizeof changes / sizeof *changes)]
                      : queries[below(a, sizeof queries / sizeof *queries)];
     op.ino = some_of(a, op.code == KV_LINK ? a->files : a->dirs);
-    if (op.code != KV_READDIR || (a->world->tiny && chance(a, 50))) op.name = some_name(a);
+    if (op.code != KV_READDIR || (sim__is_tiny(a->world) && chance(a, 50))) op.name = some_name(a);
     if (op.code == KV_RENAME || op.code == KV_LINK) op.ino2 = some_of(a, a->dirs);
     if (op.code == KV_RENAME || op.code == KV_MKNOD) op.name2 = some_name(a);
     if (op.code == KV_RENAME && chance(a, 20)) op.flags = FS_RENAME_EXCHANGE;
@@ -261,6 +263,14 @@ static struct kv_op displace_op(struct actor *a)
     return op;
 }
 
+/* An actor keeps no file open, and a freed one has no side. The volume's root therefore stands for those inside. */
+static struct kv_op sync_op(struct actor *a)
+{
+    if (!a->world->border || chance(a, 40)) return (struct kv_op){0};
+    const struct kv_op op = {.ino = some_of(a, a->files)};
+    return sim__border_spares(a->world->border, &op) ? op : (struct kv_op){.ino = a->top};
+}
+
 struct kv_op sim__draw_op(struct actor *a)
 {
     bool change = chance(a, a->change_percent);
@@ -277,6 +287,12 @@ struct kv_op sim__draw_op(struct actor *a)
                               .name = slice_str(TOP_NAME),
                               .mode = S_IFDIR};
     }
+    if (a->world->border && !sim__border_outside(a->world->border)) {
+        return (struct kv_op){.code = chance(a, 50) ? KV_MKNOD : KV_LOOKUP,
+                              .ino = FS_ROOT_INO,
+                              .name = slice_str(OUTSIDE_NAME),
+                              .mode = S_IFDIR};
+    }
     if (a->next.ino && a->next.code == KV_DISPLACE) return displace_op(a);
     if (a->config.bytes == 0 && a->world->top == TOP_ENTRIES && chance(a, 85)) return entry_op(a);
     if (a->config.bytes == 0 && chance(a, 70)) return key_op(a);
@@ -288,8 +304,8 @@ struct kv_op sim__draw_op(struct actor *a)
         write.data = some_data(a);
         return write;
     }
-    if ((a->world->tiny || sim__is_watcher(a)) && chance(a, a->scanned ? 80 : 6)) return scan_op(a);
-    if (chance(a, 2)) return (struct kv_op){0};
+    if ((sim__is_tiny(a->world) || sim__is_watcher(a)) && chance(a, a->scanned ? 80 : 6)) return scan_op(a);
+    if (chance(a, 2)) return sync_op(a);
     if (chance(a, 4)) return foreign_op(a);
     if (chance(a, 50)) return aim_at_entries(a, name_op(a, change));
     return change ? aim_at_entries(a, file_change(a)) : file_query(a);
@@ -320,7 +336,7 @@ void sim__learn(struct actor *a, const struct kv_op *op, const struct kv_reply *
             (struct kv_op){.code = KV_WRITE, .ino = op->ino, .off = op->off + op->data.n + skipped, .flags = op->flags};
     if (op->code == KV_READDIR && (op->ino == FS_ROOT_INO || op->ino == a->foreign)) learn_foreign(a, reply->data);
     if (op->code != KV_LOOKUP && op->code != KV_CREATE && op->code != KV_MKNOD) return;
-    if (op->ino == FS_ROOT_INO) a->top = reply->attr.ino;
+    if (op->ino == FS_ROOT_INO && slice_eq(op->name, slice_str(TOP_NAME))) a->top = reply->attr.ino;
     uint64_t *known = S_ISDIR(reply->attr.mode) ? a->dirs : a->files;
     known[below(a, a->world->known)] = reply->attr.ino;
 }

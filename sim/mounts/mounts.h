@@ -22,6 +22,10 @@
  * also model the locks of directories, and fail if only a timer ends a call's wait for lent names. */
 #define SIM_WALK_SEEDS 600000U
 
+/* From this seed on, in the runs that are neither watched nor walked, the mounts write back only in a volume with that
+ * option (border.c). */
+#define SIM_BORDER_SEEDS 900000U
+
 /* What happened in some runs. */
 struct sim_mount_sums {
     uint64_t calls, hits, kernel_hits, local_changes, recalls, conflicts;
@@ -34,6 +38,7 @@ struct sim_mount_sums {
     uint64_t injured_watchers;
     uint64_t passage_hits, injured_passers, upgrades, displacements;
     uint64_t expiries, stale_under_lock;
+    uint64_t options_turned_off, spared_calls;
     uint64_t entry_wakes, expired_sessions;
 };
 

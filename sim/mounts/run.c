@@ -127,8 +127,8 @@ static void add_actor(struct world *w, bool caches)
     struct actor *a = &w->actors[w->nactors];
     *a = (struct actor){.world = w, .proc = FIRST_PROC + w->nactors++, .recovery = {.run = recover, .arg = a}};
     if (caches) a->config.bytes = prng_chance(&w->rng, 20) ? 24 * KIB : 4 * MIB;
-    if (w->tiny) a->config.page_entries = (uint32_t)prng_between(&w->rng, 2, 3);
-    if (w->tiny && prng_chance(&w->rng, 40)) a->config.leases_max = (uint32_t)prng_between(&w->rng, 4, 16);
+    if (sim__is_tiny(w)) a->config.page_entries = (uint32_t)prng_between(&w->rng, 2, 3);
+    if (sim__is_tiny(w) && prng_chance(&w->rng, 40)) a->config.leases_max = (uint32_t)prng_between(&w->rng, 4, 16);
     a->config.writeback = caches && prng_chance(&w->rng, 60);
     a->change_percent = prng_chance(&w->rng, 25) ? 0 : (uint32_t)prng_between(&w->rng, 5, 60);
     if (sim__is_watcher(a)) a->change_percent = 0;
@@ -137,6 +137,7 @@ static void add_actor(struct world *w, bool caches)
         a->change_percent = 70;
     }
     if (sim__is_walked(w)) choose_walker(a);
+    if (w->border) a->config.writeback = false;
     if (prng_chance(&w->rng, 60))
         sim_share_machine(w->cluster->net, a->proc, (unsigned)prng_below(&w->rng, w->cluster->opt.n));
     sim_drift(w->cluster->world, a->proc, (int32_t)prng_below(&w->rng, DRIFT_PPM) - DRIFT_PPM / 2);
@@ -147,8 +148,7 @@ static void populate(struct world *w)
 {
     prng_seed(&w->rng, ~w->cluster->opt.seed);
     w->nthreads = (unsigned)prng_between(&w->rng, 1, THREADS_MAX);
-    w->tiny = w->cluster->opt.seed % 2;
-    w->names = (unsigned)prng_between(&w->rng, w->tiny ? 6 : 2, 8);
+    w->names = (unsigned)prng_between(&w->rng, sim__is_tiny(w) ? 6 : 2, 8);
     w->known = (unsigned)prng_between(&w->rng, 1, KNOWN_MAX);
     w->rest_percent = (uint32_t)prng_between(&w->rng, 1, 3);
     w->solo = w->faults && !sim__is_watched(w) && !sim__is_walked(w) && prng_chance(&w->rng, SOLO_PERCENT);
@@ -191,6 +191,7 @@ static void check_progress(struct world *w)
 static void world_free(struct world *w)
 {
     for (unsigned i = 0; i < w->nactors; i++) sim__actor_kill(&w->actors[i]);
+    sim__border_free(w->border);
     for (size_t i = 0; i < w->nevents; i++) buf_free(&w->events[i].op);
     free(w->events);
     buf_free(&w->applied);
@@ -223,6 +224,10 @@ void sim_mounts_run(const struct sim_swarm *swarm, struct sim_sums *sums, struct
     sim_start_all(w.cluster);
     sim_assigner_start(&assigner, w.cluster);
     struct sim_load *load = sim_load_new(w.cluster, &background);
+    if (options.seed >= SIM_BORDER_SEEDS && !is_earlier && !sim__is_watched(&w) && !sim__is_walked(&w)) {
+        w.top = TOP_VOLUME;
+        w.border = sim__border_new(&w, FIRST_PROC + ACTORS_MAX);
+    }
     populate(&w);
     sim_sleep(w.cluster, swarm->quiet_ms);
     struct sim_nemesis *nemesis = sim_nemesis_new(w.cluster, load, swarm->faults, (w.solo ? 32 : 4) * swarm->pause_ms);

@@ -4,13 +4,15 @@
 
 #include "mount/cache/cache.h"
 #include "kv/store/query.h"
+#include "sim/check/check_log.h"
 #include "sim/mounts/mounts.h"
 
-#define ACTORS_MAX  5u
-#define THREADS_MAX 3u
-#define KNOWN_MAX   12u
-#define LOANS_MAX   16u
-#define TOP_NAME    "shared" /* Actors change only what is below this directory. */
+#define ACTORS_MAX   5u
+#define THREADS_MAX  3u
+#define KNOWN_MAX    12u
+#define LOANS_MAX    16u
+#define TOP_NAME     "shared"  /* Actors change only what is below this directory. */
+#define OUTSIDE_NAME "outside" /* The runs of border.c have a second one. */
 
 /* One call. Its times are ticks, which put all calls, replies and log entries into one order. */
 struct event {
@@ -29,6 +31,7 @@ struct event {
     int64_t ctime;         /* likewise */
     size_t listed;         /* the entries in a reply to READDIR that stops before the end */
     bool from_cluster;     /* The cache had no part in the reply. */
+    bool is_spared;        /* It is outside the volume that writes back, and independent of the stream. */
     bool committed;        /* Set by the checker. */
     bool excused;          /* Set by the checker: the call may have seen a change that was lost or applied late. */
 };
@@ -90,8 +93,8 @@ struct world {
     bool faults, finishing;
     enum top_kind top;
     bool volume_exists;
-    bool tiny;               /* Pages and lease limits are tiny, and the actors scan directories. */
-    bool solo, solo_injured; /* The first actor writes alone. The others act only during its outages. */
+    struct sim_border *border; /* may be NULL */
+    bool solo, solo_injured;   /* The first actor writes alone. The others act only during its outages. */
     struct event *events;
     size_t nevents, capacity;
     uint64_t tick;
@@ -99,6 +102,15 @@ struct world {
     struct buf data, key, txn;
     struct sim_event fault;
 };
+
+static inline uint64_t sim__tick(struct world *w)
+{
+    while (w->applied.n / sizeof(uint64_t) <= sim_applied_begun(w->cluster->checks)) put_u64(&w->applied, ++w->tick);
+    return ++w->tick;
+}
+
+/* Pages and lease limits are tiny, and the actors scan directories. */
+static inline bool sim__is_tiny(const struct world *w) { return w->cluster->opt.seed % 2; }
 
 static inline bool sim__is_watched(const struct world *w)
 {
@@ -123,9 +135,20 @@ static inline size_t sim__name_slot(struct loans_name at) { return hash64(at.dir
 void sim__after_local_change(struct actor *a, enum kv_code code);
 
 /* actor.c */
-uint64_t sim__tick(struct world *w);
 void sim__actor_start(struct actor *a);
 void sim__actor_kill(struct actor *a);
+
+/* border.c. The functions take NULL for a run without a border. */
+struct sim_border *sim__border_new(struct world *w, unsigned proc);
+void sim__border_free(struct sim_border *b);
+bool sim__border_spares(const struct sim_border *b, const struct kv_op *op);
+/* Returns the directory OUTSIDE_NAME, or 0 until an actor has found it. */
+uint64_t sim__border_outside(const struct sim_border *b);
+/* Takes a call that has just returned. Returns the rule that it has broken, or NULL. */
+const char *sim__border_observe(struct sim_border *b, const struct kv_op *op, const struct kv_reply *reply,
+                                const struct event *e);
+/* Whether a command that turned the option off has returned between these ticks. */
+bool sim__border_was_turned_off(const struct sim_border *b, uint64_t after, uint64_t before);
 
 /* gate.c. The caller frees the result of the first, and the second is the cache's hook. */
 struct kernel_gate *sim__gate_new(void);

@@ -68,7 +68,7 @@ test('sim-refusals', executable('test_sim_refusals', 'test_sim_refusals.c', 'cac
 test('sim-relay', executable('test_sim_relay', 'test_sim_relay.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
   suite: ['optimized', 'slow'], timeout: 600)
 foreach name : ['compression', 'kept', 'kept_rule', 'new_files', 'paths', 'scans', 'turns', 'writeback',
-  'writeback_reservations', 'writeback_rights', 'writeback_timing']
+  'writeback_reservations', 'writeback_rights', 'writeback_timing', 'writeback_volumes']
   test('sim-' + name.replace('_', '-'),
     executable('test_sim_' + name, 'test_sim_' + name + '.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka],
       link_args: name == 'kept' ? ['-Wl,--wrap=cache_write_through'] : []),

@@ -108,6 +108,19 @@ static void walks_without_faults_need_no_timer(void **state)
     assert_true(seen.passage_hits && seen.expiries && seen.stale_under_lock);
 }
 
+static void runs_with_a_volume_that_writes_back(void **state)
+{
+    if (getenv("QFS_SEED")) return;
+    seen = (struct sim_mount_sums){0};
+    for (unsigned i = 0; i < sim_seed_count(90) || i < 9; i++) {
+        const unsigned long long seed = SIM_BORDER_SEEDS + 2 + i * SIM_WATCHED_EVERY;
+        sim_report_begin(seed, NULL, "QFS_SEED=%llu QFS_TRACE=1 %s", seed, program_invocation_name);
+        if (seed % SIM_EARLIER_LEVEL_EVERY) run_seed(seed);
+    }
+    assert_true(seen.local_changes && seen.options_turned_off && seen.crashes && seen.partitions);
+    assert_true(seen.lost_changes && seen.reported_losses && seen.spared_calls);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(random_runs),
@@ -116,6 +129,7 @@ int main(void)
                                        cmocka_unit_test(runs_with_watchers),
                                        cmocka_unit_test(runs_with_compression),
                                        cmocka_unit_test(runs_with_walks),
+                                       cmocka_unit_test(runs_with_a_volume_that_writes_back),
                                        cmocka_unit_test(walks_without_faults_need_no_timer)};
     cmocka_set_test_filter(getenv("QFS_ONLY"));
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -50,6 +50,7 @@ PUBLIC = ("admin/backup/undelete/choice.h admin/backup/undelete/mounted.h admin/
           "base/affix.h base/codec.h base/format.h base/hex.h base/json_reader.h base/locality.h base/scoped.h "
           "base/utf8.h base/version.h "
           "mount/cache/kept.h mount/cache/loans.h mount/cache/programs.h mount/cache/tenure.h "
+          "mount/cache/modes.h "
           "mount/cache/readahead.h fs/access.h fs/accounts/account.h fs/accounts/du.h fs/accounts/marks.h "
           "fs/accounts/volume_settings.h "
           "fs/accounts/owners.h fs/data/abandoned.h fs/data/edits.h fs/data/padding.h fs/data/remnant.h "

@@ -219,7 +219,8 @@ static void describe_mount(struct buf *out, unsigned n, const struct kv__conn *c
     if (!c || !c->mount_mode) return;
     kv__clients_describe_kept(c, n, out);
     unsigned mode = c->mount_mode;
-    line(out, "mount_mode.%u %s%s%s%s%s", n, mode & KV_MOUNT_WRITEBACK ? "write-back" : "default",
+    const char *ordinary = kv__leases_by_volume(c->server, c->session) ? "write-back in volumes" : "default";
+    line(out, "mount_mode.%u %s%s%s%s%s", n, mode & KV_MOUNT_WRITEBACK ? "write-back" : ordinary,
          mode & KV_MOUNT_STRICT ? ", strict" : "", mode & KV_MOUNT_READ_ONLY ? ", read-only" : "",
          mode & KV_MOUNT_SOFT ? ", soft" : "", mode & KV_MOUNT_SUBDIR ? ", sub-directory" : "");
 }

@@ -50,6 +50,8 @@ static bool only_reads(const struct kv_op *op)
     switch (op->code) {
     case KV_LEASE_OPEN:
         return !(op->flags & KV_LEASE_WRITEBACK);
+    case KV_LEASE_ACQUIRE:
+        return !(op->flags & KV_LEASE_BY_VOLUME);
     case KV_LOCK:
         return op->mode == LOCK_TEST || !has_exclusive_lock(op->data);
     case KV_LOCK_RETURN:

@@ -211,6 +211,12 @@ struct slice kv__leases_update(const struct kv__conn *c)
     return buf_slice(out);
 }
 
+bool kv__leases_by_volume(const struct kv_server *s, uint64_t session)
+{
+    struct kv__holder row;
+    return s->store->leases.present && kv__holder_load(s->store->map, session, &row) && row.by_volume && row.writeback;
+}
+
 struct slice kv__leases_time(struct kv_server *s)
 {
     buf_clear(&s->leases->scratch);

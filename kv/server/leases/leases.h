@@ -45,6 +45,8 @@ bool kv__leases_runs(struct kv_server *s, const struct kv__conflict *lease);
 struct slice kv__leases_update(const struct kv__conn *c);
 /* Returns whether every holder of exclusive leases is known to have the current list of kv/proto/tight.h. */
 bool kv__leases_informed(struct kv_server *s);
+/* Whether the session has met a volume in which it writes back, although its mount has the default mode. */
+bool kv__leases_by_volume(const struct kv_server *s, uint64_t session);
 /* The kv_reply.update of a query. It renews nothing. */
 struct slice kv__leases_time(struct kv_server *s);
 /* Whether the session cannot be using a lease. If so, it gets no more renewals, and its end may be proposed. */

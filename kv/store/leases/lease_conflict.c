@@ -232,13 +232,16 @@ static void check_snapshot(struct search *s, uint64_t volume)
     }
 }
 
-/* A nearly full or held volume gets no new exclusive leases, so this wait ends even if a holder is busy. */
+/* A nearly full or held volume gets no new exclusive leases, so this wait ends even if a holder is busy. A mount with
+ * -o writeback does not depend on a volume's option, so a change of that option does not wait for it. */
 static void check_volume(struct search *s, uint64_t volume)
 {
     struct kv__holder holder = {0};
-    while (!is_decided(s) && kv__holder_next(s->st->map, holder.session, &holder))
+    while (!is_decided(s) && kv__holder_next(s->st->map, holder.session, &holder)) {
+        if (s->op->code == KV_VOLUME_WRITE_MODE && !holder.by_volume && !holder.resumed) continue;
         for (uint64_t ino = 0; !is_decided(s) && (ino = kv__lease_next_exclusive(s->st->map, &holder, ino));)
             if (fs_volume_of(&s->st->fs, ino) == volume) check_inode(s, ino, KV_ACCESS_READ);
+    }
 }
 
 bool kv__conflicts(const struct kv__store *st, uint64_t session, const struct kv_op *op, kv__conflict_fn *report,
@@ -259,6 +262,9 @@ bool kv__conflicts(const struct kv__store *st, uint64_t session, const struct kv
         check_snapshot(&s, kv__pins_volume(st, session, op));
     if (op->code == KV_STANDBY_DEMOTE || op->code == KV_STANDBY_FOLLOW) check_snapshot(&s, 0);
     if (op->code == KV_VOLUME_SET && !op->flags && kv__volume_nearly_full(&st->fs, op->ino)) check_volume(&s, op->ino);
+    if (op->code == KV_VOLUME_WRITE_MODE && op->ino && op->flags != FS_VOLUME_WRITES_BACK &&
+        !kv__volume_writes_back(&st->fs, op->ino))
+        check_volume(&s, op->ino);
     if (op->code == KV_VOLUME_USE && op->flags & KV_USE_AWAITS_WRITERS && session &&
         kv__exclusive_holder(st, op->ino) == session)
         check_volume(&s, op->ino);

@@ -24,6 +24,7 @@ struct run {
     const uint8_t *entry;
     bool uncovered; /* A streamed change uses an inode without an exclusive lease. */
     uint64_t full;  /* the last volume that the reply reports as nearly full */
+    uint64_t named; /* the last one whose mode it reports */
 };
 
 static enum kv_lease held(const struct run *r, uint64_t ino) { return kv__lease_get(r->st->map, &r->holder, ino); }
@@ -53,6 +54,7 @@ static void open_epoch(struct run *r, uint64_t epoch, bool writeback)
     end_epoch(r->st, &r->holder);
     r->holder.epoch = epoch;
     r->holder.writeback = writeback;
+    r->holder.by_volume = false;
     r->st->leases.present = true;
     kv__silent_remove(r->st, r->holder.session);
 }
@@ -89,7 +91,21 @@ static bool volume_allows_writeback(const struct run *r, uint64_t ino)
 {
     uint64_t volume = fs_volume_of(&r->st->fs, ino);
     if (kv__exclusive_bars(r->st, volume)) return false;
+    if (r->holder.by_volume && !kv__volume_writes_back(&r->st->fs, volume)) return false;
     return !volume || (r->holder.volumes && !kv__volume_nearly_full(&r->st->fs, volume));
+}
+
+/* A holder that has met no such volume in its epoch is told nothing, and costs the leader nothing more. */
+static void report_mode(struct run *r, uint64_t ino)
+{
+    const uint64_t volume = r->holder.by_volume ? fs_volume_of(&r->st->fs, ino) : 0;
+    if (!volume || volume == r->named || is_foreign(r->st, ino)) return;
+    const bool writes_back = kv__volume_writes_back(&r->st->fs, volume);
+    r->named = volume;
+    r->holder.writeback |= writes_back;
+    if (r->holder.writeback)
+        touch(r, KV_IMAGE_MODE,
+              (struct kv_lease_request){.ino = volume, .level = writes_back ? KV_LEASE_EXCLUSIVE : 0});
 }
 
 static bool may_write_back(const struct run *r, uint64_t ino)
@@ -152,10 +168,13 @@ static int acquire(struct run *r, const struct kv_op *op, struct kv_reply *reply
     if (!r->holder.epoch || op->off != r->holder.epoch || r->holder.expired) return -ESTALE;
     if (op->data.n / KV_LEASE_REQUEST_BYTES > KV_LEASE_BATCH_MAX) return -E2BIG;
     if (op->flags & KV_LEASE_VOLUMES && r->st->level >= LEVEL_0_3) r->holder.volumes = true;
+    if (op->flags & KV_LEASE_BY_VOLUME && r->st->level >= LEVEL_0_15 && !r->holder.writeback)
+        r->holder.by_volume = true;
     /* The rows of ended epochs must go at least as fast as new rows come. */
     if (r->st->level >= LEVEL_0_5) kv__lease_sweep(r->st->map);
     struct allowance allowed = allowance_of(r, op);
     while (kv_lease_request_next(&in, &request)) {
+        report_mode(r, request.ino);
         request.level = grantable(r, &request, &allowed);
         if (request.level <= request.cached) continue;
         if (request.level == KV_LEASE_EXCLUSIVE) kv__confinement_overdraw(r->st, r->holder.session, 0);
@@ -342,6 +361,7 @@ static bool run_change(struct run *r, const struct kv_op *op, struct kv_reply *r
         reply->status = QE_LEASED;
         return true;
     }
+    if (kv_kind_of(op->code) == KV_KIND_FILE_CHANGE) report_mode(r, op->ino);
     kv_footprint(&r->st->fs, op, touch_if_cached, r);
     if (!kv__exec(r->st, op, r->index, r->entry, reply)) return false;
     if (reply->status >= 0 && kv_created(op, reply)) lease_created(r, op, reply->attr.ino);

@@ -40,7 +40,7 @@ void kv__lease_images(const struct kv__store *st, struct buf *out)
         struct kv_lease_image image = {.ino = touched.lease.ino, .kind = touched.kind, .level = touched.lease.level};
         buf_clear(&inode);
         buf_clear(&entries);
-        bool has_rows = image.kind != KV_IMAGE_FULL && image.kind != KV_IMAGE_LIMIT && image.kind != KV_IMAGE_PASSED;
+        bool has_rows = image.kind <= KV_IMAGE_GONE;
         if (has_rows && !kv__cacheable(st, image.ino, &attr)) {
             image.kind = KV_IMAGE_GONE;
         } else if (has_rows && touched.lease.cached < KV_LEASE_SHARED) {

@@ -57,7 +57,7 @@ bool kv__lease_rows_exist(const struct omap *map)
 
 /* ---- holders ---- */
 
-enum { HOLDER_WRITEBACK = 1, HOLDER_VOLUMES = 2 };
+enum { HOLDER_WRITEBACK = 1, HOLDER_VOLUMES = 2, HOLDER_BY_VOLUME = 4 };
 
 bool kv__holder_load(const struct omap *map, uint64_t session, struct kv__holder *out)
 {
@@ -74,6 +74,7 @@ bool kv__holder_load(const struct omap *map, uint64_t session, struct kv__holder
     uint8_t abilities = get_u8(&in);
     out->writeback = abilities & HOLDER_WRITEBACK;
     out->volumes = abilities & HOLDER_VOLUMES;
+    out->by_volume = abilities & HOLDER_BY_VOLUME;
     out->expired = get_u8(&in) != 0;
     out->resumed = reader_left(&in) ? get_u64(&in) : 0;
     return reader_done(&in);
@@ -95,6 +96,7 @@ void kv__holder_save(struct omap *map, const struct kv__holder *holder)
     store_u32(row + 32, holder->leases);
     store_u32(row + 36, holder->exclusive);
     row[40] = (holder->writeback ? HOLDER_WRITEBACK : 0) | (holder->volumes ? HOLDER_VOLUMES : 0);
+    row[40] |= holder->by_volume ? HOLDER_BY_VOLUME : 0;
     row[41] = holder->expired;
     store_u64(row + HOLDER_BYTES, holder->resumed);
     omap_put(map, encode(KEY(ROW_LEASE_HOLDER, holder->session)),

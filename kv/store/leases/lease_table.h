@@ -21,8 +21,9 @@ struct kv__holder {
     uint64_t next_ino, end_ino; /* the unused part of its range of inode numbers */
     uint32_t leases, exclusive; /* counts */
     bool writeback;
-    bool volumes; /* It has sent KV_LEASE_VOLUMES. Other holders get no exclusive leases in a volume. */
-    bool expired; /* Only its exclusive leases still count, and it gets no new ones. */
+    bool volumes;   /* It has sent KV_LEASE_VOLUMES. Other holders get no exclusive leases in a volume. */
+    bool by_volume; /* It writes back only in the volumes with that option, and has `writeback` once it has met one. */
+    bool expired;   /* Only its exclusive leases still count, and it gets no new ones. */
 };
 
 bool kv__holder_load(const struct omap *map, uint64_t session, struct kv__holder *out);

@@ -74,6 +74,8 @@ int kv__volumes_exec(struct kv__store *st, const struct fs_ctx *ctx, const struc
     if (op->code == KV_QUOTA_IMPORT && kv__volume_is_vanishing(&st->fs, op->ino)) return -ENODEV;
     if (op->code == KV_QUOTA_SET || op->code == KV_QUOTA_IMPORT) return set_account(&st->fs, op);
     if (op->code == KV_VOLUME_EXCLUSIVE) return kv__exclusive_set(st, op);
+    if (op->code == KV_VOLUME_WRITE_MODE && op->flags & ~(uint32_t)FS_VOLUME_WRITE_MODES) return -EINVAL;
+    if (op->code == KV_VOLUME_WRITE_MODE) return fs_volume_set_write_mode(&st->fs, op->ino, (uint8_t)op->flags);
     if (op->code == KV_VOLUME_MARK) return kv__exclusive_mark(st, op);
     if (op->code == KV_VOLUME_SET) return set_limits(&st->fs, op);
     if (op->code == KV_VOLUME_PROTECT) return kv__protect(st, op);
@@ -128,6 +130,12 @@ bool kv__has_snapshots(const struct fs *fs, uint64_t ino)
 bool kv__has_scheduled_snapshots(const struct fs *fs, uint64_t ino)
 {
     return kv__has_snapshots(fs, ino) && !fs_volume_is_unscheduled(fs, fs_volume_of(fs, fs_untagged(ino)));
+}
+
+bool kv__volume_writes_back(const struct fs *fs, uint64_t id)
+{
+    struct fs_volume v;
+    return fs_volume_get(fs, id, &v) && v.write_mode == FS_VOLUME_WRITES_BACK;
 }
 
 bool kv__volume_nearly_full(const struct fs *fs, uint64_t id)

@@ -16,5 +16,7 @@ bool kv__has_scheduled_snapshots(const struct fs *fs, uint64_t ino);
 /* A streamed change is never refused, so a volume has no exclusive leases while the uncommitted changes of one holder
  * could exceed a limit. Returns whether that is the case. */
 bool kv__volume_nearly_full(const struct fs *fs, uint64_t id);
+/* Whether every mount may write back in the volume. */
+bool kv__volume_writes_back(const struct fs *fs, uint64_t id);
 
 #endif

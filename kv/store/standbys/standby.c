@@ -60,6 +60,7 @@ int kv__site_refusal(const struct kv__store *st, const struct kv_op *op)
     case KV_VOLUME_EXCLUSIVE:
     case KV_VOLUME_PROTECT:
     case KV_VOLUME_ADOPT:
+    case KV_VOLUME_WRITE_MODE:
         return -EROFS;
     default:
         break;

@@ -17,9 +17,7 @@ until_ok 60 on 2 "[ \$(wc -l </mnt/quorumfs/ann/build.log) -gt 100 ]"
 guide slow
 on 2 "touch /srv/stop"
 wait $writer
-on 2 "echo built >/mnt/scratch/file; sync /mnt/scratch; umount /mnt/scratch
-    echo '$(grep -o '/etc/quorumfs:/scratch /mnt/scratch quorumfs .*' "$TOP/docs/guides/slow.md")' >>/etc/fstab
-    mount /mnt/scratch; grep -x built /mnt/scratch/file; umount /mnt/scratch; sed -i /scratch/d /etc/fstab"
+on 2 "echo built >/mnt/quorumfs/scratch/file; quorumfs stats /mnt/quorumfs | grep 'write-back in volumes'"
 
 printf '#!/bin/sh\numount -c /mnt/quorumfs; systemctl stop quorumfs\n' | install /dev/stdin /usr/sbin/poweroff
 printf '#!/bin/sh\npoweroff && systemctl start quorumfs && mount -a\n' | install /dev/stdin /usr/sbin/reboot

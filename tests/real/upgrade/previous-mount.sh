@@ -34,6 +34,14 @@ until_ok 10 test /proc/$!/exe -ef "$M/program"
 expect 1 'Text file busy' cp /bin/true old/program
 kill $!
 
+say "a mount with the default mode stays synchronous in a volume that writes back"
+q volume create /fast --writeback
+mount_old plain rw /fast
+for name in {1..20}; do echo x >"plain/$name"; done
+expect 0 '"local_changes": 0' "$OLD" stats --json plain
+expect 0 ' /fast$' "$OLD" volume list
+umount plain
+
 say "an omitted volume does not look empty"
 q volume create /big --no-scheduled-snapshots
 echo data >old/big/file

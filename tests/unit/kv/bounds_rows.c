@@ -597,6 +597,7 @@ bool bounds_row(const struct scene *s, size_t number, struct row *out)
         {OP(VOLUME_CREATE, .ino = work, .name = TEXT("new"))},
         {OP(VOLUME_CREATE_WITH, .ino = work, .name = TEXT("new"), .flags = KV_VOLUME_NO_SNAPSHOTS)},
         {OP(VOLUME_SET, .ino = s->volume, .flags = KV_VOLUME_BYTES, .len = INT32_MAX)},
+        {OP(VOLUME_WRITE_MODE, .ino = s->volume, .flags = FS_VOLUME_WRITES_BACK)},
         {OP(VOLUME_EXCLUSIVE, .ino = s->volume, .flags = FS_VOLUME_EXCLUSIVE)},
         {OP(VOLUME_MARK, .ino = s->volume, .data = bytes)},
         {OP(VOLUME_PROTECT, .ino = s->volume, .flags = FS_VOLUME_PARITY | FS_VOLUME_NO_STANDBY)},

@@ -78,6 +78,8 @@ static void a_reader_changes_nothing(void **state)
         struct kv_op op = {.code = code, .ino = FS_ROOT_INO, .name = slice_str("key")};
         assert_int_equal(run(reader, op), code == KV_RELEASE ? 0 : code == KV_VOLUME_EXCLUSIVE ? -EACCES : -EROFS);
     }
+    assert_int_equal(run(reader, (struct kv_op){.code = KV_LEASE_ACQUIRE, .flags = KV_LEASE_BY_VOLUME}), -EROFS);
+    assert_int_equal(run(reader, (struct kv_op){.code = KV_VOLUME_WRITE_MODE}), -EACCES);
     assert_int_equal(run(reader, (struct kv_op){.code = KV_ENTRY_CHANGE}), -EROFS);
     assert_int_equal(run(reader, (struct kv_op){.code = KV_ENTRY_SESSION_CHANGE}), -EROFS);
     assert_int_equal(run(reader, (struct kv_op){.code = KV_ENTRY_READ, .name = slice_str("key")}), -ENODEV);

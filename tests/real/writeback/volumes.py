@@ -1,0 +1,53 @@
+"""The process of an ordinary mount crashes while it has unsent changes in a volume that writes back."""
+import errno
+import os
+import shutil
+import subprocess
+
+from served import CLUSTER, QFS, Served, frozen_nodes, wait_until
+
+
+class Crash(Served):
+    def setUp(self):
+        super().setUp()
+        volume = f"/{self.name}/fast"
+        subprocess.check_call([QFS, "volume", "create", "-C", CLUSTER, "--absolute", volume, "--writeback"])
+        (self.other / "source").write_text("the only copy")
+
+    def copy(self):
+        shutil.copy(self.top / "source", self.top / "fast/copy")
+
+    def test_no_write_or_fsync_outside_fails(self):
+        (self.top / "db").mkdir()
+        table, directory = self.open("db/table"), self.open("db", os.O_RDONLY)
+        log = self.open("db/log", os.O_WRONLY | os.O_CREAT | os.O_DSYNC)
+        for _ in range(3):
+            self.copy()
+            os.pwrite(table, b"row", 0)
+        self.crash_after(self.copy)
+        self.assertIn("may be lost", self.log())
+        os.pwrite(table, b"new", 0)
+        os.write(log, b"commit")
+        for fd in table, log, directory, self.open("db/table"), self.open("db/new"):
+            os.fsync(fd)
+        self.assertEqual((self.other / "db/table").read_text(), "new")
+        self.assert_fails(errno.EIO, os.unlink, self.top / "source")
+        self.assert_fails(errno.EIO, os.fsync, self.open("fast/other"))
+
+    def test_a_sync_of_the_mount_point_waits_and_one_outside_does_not(self):
+        source, root = self.open("source"), self.open(".", os.O_RDONLY)
+        wait_until(lambda: self.copy() or self.stat("local_changes"))
+        for _ in range(20):
+            copy = self.open("fast/copy")
+            os.pread(source, 1, 0)
+            os.write(copy, b"x")
+            with frozen_nodes(2) as thawed:
+                os.write(copy, b"x")
+                os.fsync(source)
+                if thawed.is_set():
+                    continue
+                self.assertGreater(self.stat("uncommitted_bytes"), 0)
+                os.fsync(root)
+                self.assertTrue(thawed.is_set())
+                return
+        self.fail("the change was never made locally")
