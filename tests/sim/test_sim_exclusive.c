@@ -673,7 +673,11 @@ static void test_the_attribute_sets_the_option(void **state)
     assert_int_equal(tool((struct kv_op){.code = KV_REMOVEXATTR, .ino = w.volume, .name = name}), 0);
     assert_int_equal(tool(ask), 0);
     assert_int_equal(tool((struct kv_op){.code = KV_VOLUME_LIST}), 0);
-    assert_int_equal(load_u64(w.data.p), w.volume);
+    struct reader in = reader_of(buf_slice(&w.data));
+    struct kv_volume listed;
+    assert_true(kv_volume_next(&in, &listed));
+    assert_int_equal(listed.volume.id, w.volume);
+    assert_true(listed.volume.exclusive);
     check_file_and_stop();
 }
 
