@@ -65,7 +65,7 @@ uint64_t cache__border_inode(const struct cache *c, const struct kv_op *op)
     if (!c->volumes) return 0;
     switch ((int)op->code) {
     case 0:
-        return op->ino == c->root || op->ino == FS_ROOT_INO ? 0 : op->ino;
+        return op->flags & CACHE_SYNC_VOLUMES || op->ino == c->root || op->ino == FS_ROOT_INO ? 0 : op->ino;
     case KV_SETATTR:
         return op->flags & FS_SET_SIZE ? 0 : op->ino;
     case KV_COPY_RANGE:

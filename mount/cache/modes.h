@@ -27,6 +27,7 @@ bool cache_has_unsent(const struct cache *c, uint64_t ino);
 /* In the flags of cache_sync(): the caller has a loss of its own to report, unless the reply's OFF is 1, which says
  * that the inode is outside. */
 #define CACHE_SYNC_LOCATES 2u
+#define CACHE_SYNC_VOLUMES 4u /* The sync covers the stream, although its inode may be outside. */
 
 /* The rest is for mount/cache/. */
 struct footprint;

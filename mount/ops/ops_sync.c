@@ -20,6 +20,15 @@ static void on_committed(struct kv_call *call, const struct kv_reply *reply)
     r->finish(r, reply);
 }
 
+/* `sync DIRECTORY` must cover the volumes below it, because in a bind mount any directory can be the mount point. */
+static bool is_sync_of_tree(const struct request *r)
+{
+    char name[PROC_NAME_MAX] = "";
+    if (!cache_writeback_volumes(r->m->cache) || mount__slot(&r->m->ledger, r->fi.fh)->kind != SLOT_DIRECTORY)
+        return false;
+    return !proc_is_own() || !thread__describe(fuse_req_ctx(r->req)->pid, name) || strcmp(name, "sync") == 0;
+}
+
 void mount__commit(struct request *r, uint64_t ino, void (*finish)(struct request *r, const struct kv_reply *reply))
 {
     r->phase = REQUEST_CALL;
@@ -28,6 +37,7 @@ void mount__commit(struct request *r, uint64_t ino, void (*finish)(struct reques
     r->call = (struct kv_call){.op.ino = ino, .deadline = mount__deadline(r->m), .done = on_committed, .arg = r};
     if (r->m->ledger.head->loss_unreported || mount__slot(&r->m->ledger, r->fi.fh)->loss_unreported)
         r->call.op.flags = CACHE_SYNC_LOCATES;
+    if (is_sync_of_tree(r)) r->call.op.flags |= CACHE_SYNC_VOLUMES;
     kept_sync(r->m->kept, &r->call);
 }
 

@@ -35,7 +35,16 @@ class Crash(Served):
         self.assert_fails(errno.EIO, os.fsync, self.open("fast/other"))
 
     def test_a_sync_of_the_mount_point_waits_and_one_outside_does_not(self):
-        source, root = self.open("source"), self.open(".", os.O_RDONLY)
+        root = self.open(".", os.O_RDONLY)
+        self.assert_waits(lambda: os.fsync(root))
+
+    def test_the_sync_command_waits_for_any_directory(self):
+        (self.top / "bound").mkdir()
+        os.fstat(self.open("bound", os.O_RDONLY))
+        self.assert_waits(lambda: subprocess.check_call(["sync", self.top / "bound"]))
+
+    def assert_waits(self, sync):
+        source = self.open("source")
         wait_until(lambda: self.copy() or self.stat("local_changes"))
         for _ in range(20):
             copy = self.open("fast/copy")
@@ -47,7 +56,7 @@ class Crash(Served):
                 if thawed.is_set():
                     continue
                 self.assertGreater(self.stat("uncommitted_bytes"), 0)
-                os.fsync(root)
+                sync()
                 self.assertTrue(thawed.is_set())
                 return
         self.fail("the change was never made locally")
