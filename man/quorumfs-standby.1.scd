@@ -24,7 +24,7 @@ copies.
 
 *standby verify* [*--repair*]
 	Compare the latest snapshot with its original, and print the files that differ. With *--repair*, compare with the
-	source's newest snapshot, fetch the differences and publish a new copy. If the source can no longer read some data,
+	source's newest snapshot, fetch the differences and publish a new snapshot. If the source can no longer read some data,
 	the standby keeps its own copy of that data.
 
 *standby set*
@@ -71,10 +71,10 @@ copies.
 	Both clusters are degraded while the copied snapshot is older than this. The default is 1h.
 
 *--skip-damaged*, *--no-skip-damaged*
-	Choose what happens to a file of which the source cannot read some range. By default, the standby's copy has
+	Choose what happens to a file of which the source cannot read some range. By default, the standby's snapshot has
 	the earlier version of that file, or lacks it, until the file is replaced or deleted. With *--skip-damaged*,
-	the file arrives with a hole of up to 1 MiB for each such range, and the previous copy becomes a manual
-	snapshot. A warning then stays until *standby verify --repair* finds no such hole.
+	the file arrives with a hole of up to 1 MiB for each such range, and the previous snapshot is kept as a manual
+	one. A warning then stays until *standby verify --repair* finds no such hole.
 
 *--timeout* _TIME_
 	Give up after this time. By default a command gives up only if a cluster is out of reach for 30s.

@@ -32,7 +32,7 @@ done < <(sed -n '/^    ann@/,/^$/p' "$TOP/README.md")
 
 say "the README's scratch volume has write-back"
 on 1 "$(grep '^    sudo .*/scratch' "$TOP/README.md")"
-expect 0 '"writeback": true' on 1 "quorumfs stats --json /mnt/scratch"
+expect 0 '/scratch .*write-back' on 2 "quorumfs volume list"
 
 say "data keeps its attributes when it gets a quota"
 on 1 "mount -t tmpfs none /srv; mkdir -p /srv/data/dir; cd /srv/data; echo text >dir/file; ln dir/file link; chown -R ann ."
