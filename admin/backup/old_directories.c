@@ -5,7 +5,7 @@
 
 #include "admin/backup/scan.h"
 
-enum state { UNCLAIMED, CLAIMED, REMOVED };
+enum state { UNCLAIMED, IMPLIED, CLAIMED, REMOVED };
 
 struct backup__old_directory {
     struct buf path; /* first, for by_path() */
@@ -24,7 +24,7 @@ static struct backup__old_directory *find(const struct backup__old_directories *
     return dir && dir->state != REMOVED ? dir : NULL;
 }
 
-static void drop(struct backup__old_directory *dir, backup__old_remove_fn *remove, void *ctx)
+static void drop(struct backup__old_directory *dir, backup__old_fn *remove, void *ctx)
 {
     if (dir->state != UNCLAIMED) return;
     dir->state = REMOVED;
@@ -48,24 +48,28 @@ void backup__old_load(struct backup__old_directories *old, struct slice paths)
     qsort(old->all, old->count, sizeof *old->all, by_path);
 }
 
-void backup__old_remove_unwanted(struct backup__old_directories *old, backup__old_remove_fn *remove, void *ctx)
+void backup__old_remove_unwanted(struct backup__old_directories *old, backup__old_fn *remove, void *ctx)
 {
     check(old->wanted);
     for (size_t i = old->count; i-- > 0;)
         if (!backup__paths_have(old->wanted, buf_slice(&old->all[i].path))) drop(&old->all[i], remove, ctx);
 }
 
-void backup__old_claim(struct backup__old_directories *old, struct slice path, backup__old_remove_fn *remove, void *ctx)
+void backup__old_claim(struct backup__old_directories *old, struct slice path)
 {
-    struct slice above = path, implied = {0};
-    for (kv_path_last(&above); old->count && above.n; kv_path_last(&above)) {
-        const struct backup__old_directory *dir = find(old, above);
-        if (dir && dir->state == CLAIMED) break;
-        if (dir) implied = above;
+    struct backup__old_directory *dir = find(old, path);
+    if (dir) dir->state = CLAIMED;
+    for (kv_path_last(&path); old->count && path.n; kv_path_last(&path)) {
+        dir = find(old, path);
+        if (dir && dir->state != UNCLAIMED) return;
+        if (dir) dir->state = IMPLIED;
     }
-    if (implied.n) backup__old_remove(old, implied, remove, ctx);
-    struct backup__old_directory *own = find(old, path);
-    if (own) own->state = CLAIMED;
+}
+
+void backup__old_each_implied(const struct backup__old_directories *old, backup__old_fn *visit, void *ctx)
+{
+    for (size_t i = 0; i < old->count; i++)
+        if (old->all[i].state == IMPLIED) visit(ctx, buf_slice(&old->all[i].path));
 }
 
 bool backup__old_release(struct backup__old_directories *old, struct slice path)
@@ -75,8 +79,7 @@ bool backup__old_release(struct backup__old_directories *old, struct slice path)
     return dir != NULL;
 }
 
-void backup__old_remove(struct backup__old_directories *old, struct slice path, backup__old_remove_fn *remove,
-                        void *ctx)
+void backup__old_remove(struct backup__old_directories *old, struct slice path, backup__old_fn *remove, void *ctx)
 {
     struct backup__old_directory *first = path.n ? find(old, path) : old->all, *end = first;
     if (!first) return;

@@ -14,7 +14,6 @@
 #define PROTECTION_BYTES (sizeof(uint64_t) + sizeof(uint8_t))
 #define BYTES_MAX        ((size_t)12 * MIB)
 
-#define IMPLIED_MODE     (S_IFDIR | 0755)
 #define TEMPORARY_FORMAT ".quorumfs-%016" PRIx64 ".partial"
 
 enum { TEMPORARY_BYTES = sizeof ".quorumfs-0123456789abcdef.partial" };
@@ -376,8 +375,11 @@ static void on_number(const struct change *change, const struct fs_attr *attr)
 
 static void make_implied(struct backup__inode *parent, struct backup__inode *dir)
 {
-    const struct kv_op op = {
-        .code = KV_MKNOD, .name = buf_slice(&dir->name), .mode = IMPLIED_MODE, .uid = parent->uid, .gid = parent->gid};
+    const struct kv_op op = {.code = KV_MKNOD,
+                             .name = buf_slice(&dir->name),
+                             .mode = BACKUP_IMPLIED_MODE,
+                             .uid = parent->uid,
+                             .gid = parent->gid};
     submit((struct change){.inode = parent, .entry = dir, .order = AT_ONCE, .inherits = true}, &op);
 }
 

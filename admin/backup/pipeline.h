@@ -13,6 +13,8 @@
 
 #include "admin/backup/archive/member.h"
 
+#define BACKUP_IMPLIED_MODE (S_IFDIR | 0755) /* of a directory that leads to a member, but is none */
+
 struct backup__pipeline {
     struct backup_job *job;
     struct list sent, held, gathered;

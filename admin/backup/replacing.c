@@ -20,7 +20,7 @@ static void check_origin(const struct backup__replacing *r, struct slice origin)
 }
 
 /* `tar -cf db.tar db` records no origin, and would put all files into /db/db. */
-static void check_first_path(const struct backup__replacing *r, const struct backup__member *first)
+static void note_first_path(struct backup__replacing *r, const struct backup__member *first)
 {
     struct slice above = buf_slice(r->key), dir = buf_slice(&first->path);
     const struct slice name = kv_path_last(&above);
@@ -28,11 +28,8 @@ static void check_first_path(const struct backup__replacing *r, const struct bac
     for (struct slice parent = dir; dir.n; dir = parent) {
         struct fs_attr found = r->root;
         if (!slice_eq(kv_path_last(&parent), name)) continue;
-        if (backup__walk(r->job, dir, KV_PATH_FIND, &found) == 0) return;
-        backup_fail(r->job, -EXDEV,
-                    "nothing was restored, because the archive would put its files into '/%.400s/%.*s'; make it with "
-                    "`tar -C DIRECTORY -cf FILE .`, or add --force",
-                    backup__text(r->key), (int)min_u64(dir.n, 400), (const char *)dir.p);
+        if (backup__walk(r->job, dir, KV_PATH_FIND, &found)) put_bytes(&r->wrapper, dir);
+        return;
     }
 }
 
@@ -69,12 +66,20 @@ void backup__replacing_admit(struct backup__replacing *r, const struct backup__r
                     "and its increments with tar, and archive the result");
     if (r->job->copy.despite_locks) return;
     if (is_backup && is_top && backup__member_get_xattr(member, ORIGIN_XATTR, &origin)) check_origin(r, origin);
-    if (!is_backup && reader->members == 1) check_first_path(r, member);
+    if (!is_backup && reader->members == 1) note_first_path(r, member);
+    /* Only the directories above the wrapper may be outside it. */
+    const struct slice path = buf_slice(&member->path), wrapper = buf_slice(&r->wrapper);
+    if (!kv_path_contains(wrapper, path) && !kv_path_contains(path, wrapper)) buf_clear(&r->wrapper);
 }
 
 void backup__replacing_check_whole(const struct backup__replacing *r)
 {
     if (r->gap) backup_fail(r->job, -ENODATA, "nothing was restored, because the backup %s", r->gap);
+    if (r->wrapper.n)
+        backup_fail(r->job, -EXDEV,
+                    "nothing was restored, because the archive would put its files into '/%.400s/%.*s'; make it with "
+                    "`tar -C DIRECTORY -cf FILE .`, or add --force",
+                    backup__text(r->key), (int)min_u64(r->wrapper.n, 400), (const char *)r->wrapper.p);
 }
 
 void backup__replacing_check_damage(struct backup_job *job)

@@ -13,6 +13,7 @@ struct backup__replacing {
 
     const char *gap;    /* why the latest archive lacks files, or NULL */
     bool needs_members; /* The gap ends with any member below the top. */
+    struct buf wrapper; /* a directory with the volume's name that has all members so far; the caller frees it */
 };
 
 /* Each function makes the job fail for a refusal. This one takes every member of every archive. */

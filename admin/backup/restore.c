@@ -148,6 +148,29 @@ static void remove_path(struct restore *r, enum kv_code code, struct slice path)
 
 static void remove_old_directory(void *restore, struct slice path) { remove_path(restore, KV_RMDIR, path); }
 
+/* The archive has no rights for the directory, so it gets those of a new one. It would otherwise keep the ones that the
+ * restore is to undo. */
+static void reset_implied_directory(void *restore, struct slice path)
+{
+    struct restore *r = restore;
+    struct slice above = path;
+    struct fs_attr parent = r->target;
+    struct kv_reply root;
+    kv_path_last(&above);
+    if (enter(r, path) || backup__pipeline_drain(&r->pipeline)) return;
+    int err = backup__call(r->job, &(struct kv_op){.code = KV_GETATTR, .ino = parent.ino}, &root);
+    if (!err) parent = root.attr;
+    if (!err) err = backup__walk(r->job, above, KV_PATH_FIND, &parent);
+    if (err) return (void)backup__restore_failed(r->job, err, backup__text(&r->path));
+    backup__inode_strip(current(r)->inode, false);
+    backup__inode_reset(current(r)->inode, S_IFDIR);
+    backup__inode_change(current(r)->inode, &(struct kv_op){.code = KV_SETATTR,
+                                                            .flags = FS_SET_MODE | FS_SET_UID | FS_SET_GID,
+                                                            .mode = BACKUP_IMPLIED_MODE,
+                                                            .uid = parent.uid,
+                                                            .gid = parent.gid});
+}
+
 /* ---- members ---- */
 
 /* Returns the offset after the last byte of data. */
@@ -383,7 +406,7 @@ static void restore_member(struct restore *r, struct backup__member *member)
     }
     if (path.n == 0 && r->job->archive.index) backup__quotas_collect(member, &r->quotas);
     if (!is_directory) backup__old_remove(&r->old, path, remove_old_directory, r);
-    backup__old_claim(&r->old, path, remove_old_directory, r);
+    backup__old_claim(&r->old, path);
     if (is_directory && backup__drafts_around(path, true).n)
         backup__paths_add(r->drafts, backup__drafts_around(path, true));
     if (!r->reader->repeated && !r->job->archive.index && path.n) remove_earlier(r, member, is_directory);
@@ -459,6 +482,7 @@ static void extract(struct restore *r, bool is_stream, bool was_empty, bool is_l
     if (r->must_empty) backup_fail(r->job, -ENODATA, "nothing was restored, because the archive is empty");
     place_kept(r);
     if (is_last) backup__old_remove(&r->old, slice_str(""), remove_old_directory, r);
+    if (is_last) backup__old_each_implied(&r->old, reset_implied_directory, r);
     while (r->stack.n) close_directory(r);
     backup__pipeline_drain(&r->pipeline);
 }
@@ -500,6 +524,7 @@ int backup_restore(struct backup_job *job, const struct backup_input *inputs, si
     omap_free(r.volumes.found);
     omap_free(r.drafts);
     backup__old_free(&r.old);
+    buf_free(&r.replacing.wrapper);
     free(r.directories);
     free(r.leaves);
     buf_free(&r.stack);

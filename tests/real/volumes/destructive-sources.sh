@@ -230,12 +230,13 @@ q snapshot create two --volume /site
 q backup -q --path /site --snapshot two --since one two.tar
 q backup -q --path /site site.tar
 tar -C "$M/site" -H posix -cf foreign.tar .
+(cd "$M/site" && find . -depth | tar -H posix --no-recursion -cf "$WORK/depth.tar" -T -)
 listing "$M/site" >site
 inodes() { stat -c %i "$M"/site/{www,www/deep,empty,late}; }
 inodes >numbers
 mount --bind "$M/site/www" bound
 mount_at --pidfile "$WORK/www.pid" "$C:/site/www" www
-for archives in site.tar '- <site.tar' '- < <(cat site.tar)' '- < <(cat foreign.tar)' 'one.tar two.tar'; do
+for archives in site.tar '- <site.tar' '- < <(cat '{site,foreign,depth}'.tar)' depth.tar 'one.tar two.tar'; do
     rm "$M/site/plain"
     mkdir -p "$M"/site/{plain/in/the/way,www/surplus/below,early/other}
     echo broken | tee "$M"/site/{www/index,www/surplus/file,plain/in/file}
@@ -258,10 +259,19 @@ for archives in files.tar '- < <(cat files.tar)'; do
     chmod 2777 "$M"/site/www{,/deep}
     setfacl -m u:4322:rwx,d:u:4322:rwx "$M"/site/www{,/deep}
     eval "q restore -q --replace --to /site $archives"
+    [ "$(stat -c %i "$M"/site/www{,/deep})" = "$(head -2 numbers)" ] || die "a directory has a new inode"
     expect 0 '^0:0:755 0:0:755$' xargs -a <(stat -c %u:%g:%a "$M"/site/www{,/deep})
     refute grep 4322 <(getfacl -Rnp "$M/site")
     [ "$(files /site)" = "plain:good www/deep/page:good www/index:good" ] || die "the volume has: $(files /site)"
 done
+
+say "a directory with the name of the volume wraps nothing if it has neighbors"
+q volume create /app
+mkdir -p app/{app,config}
+echo 1 | tee app/{app,config}/file >app/gemfile
+tar -C app -cf app.tar app config gemfile
+q restore -q --replace --to /app app.tar
+diff -r app "$M/app"
 
 say "surplus directories do not count toward the limit"
 rm -r "$M"/site/*
