@@ -54,8 +54,9 @@ Unmount with *umount*(8), or as an ordinary user with *fusermount3 -u*. During a
 	See *mount*(8). Every mount has *noatime*.
 
 *subdir*=_PATH_
-	Show only this existing directory of the cluster, like _CLUSTER_:/_PATH_. The mount follows the directory if it
-	is renamed. The option does not restrict what the identity may do. Such a mount cannot be exported over NFS.
+	Show only this existing directory of the cluster, like _CLUSTER_:/_PATH_. The mount follows the directory if it is
+	renamed. The option does not restrict what the mount's TLS identity may do. Such a mount cannot be exported over
+	NFS.
 
 *snapshot*=_NAME_
 	Show this snapshot, or with *subdir* a directory of it. The mount is read-only, and files have the inode
@@ -75,8 +76,7 @@ Unmount with *umount*(8), or as an ordinary user with *fusermount3 -u*. During a
 
 *remount*
 	Change the flags above, except *dirsync*, on an existing mount. Only root can remount. If both _CLUSTER_ and
-	_MOUNTPOINT_ are given, omitted flags return to their defaults. A change to the options of the mount process,
-	other than *quickstat*, is refused.
+	_MOUNTPOINT_ are given, omitted flags return to their defaults. Of the options below, only *quickstat* can be changed.
 
 *allow_other*, *noallow_other*
 	Allow or deny access by other users. The default is to allow it when root mounts. Ordinary users need
@@ -95,11 +95,11 @@ Unmount with *umount*(8), or as an ordinary user with *fusermount3 -u*. During a
 
 *wait*=_TIME_
 	How long to wait for the cluster when mounting. The default is 60s, or 2s with *bg*. If you give this option
-	together with *exclusive*, the mount also waits this long for another holder of the volume to unmount.
+	together with *exclusive*, the mount also waits this long for another exclusive mount to end.
 
 *exclusive*
-	Take the volume that contains the mounted directory; see SERVICES.md. A mount that loses the volume exits with code
-	1, and is not restarted. It cannot be combined with *nowait* or *snapshot*.
+	Become the only writer of the volume that contains the mounted directory; see SERVICES.md. A mount that loses the
+	volume exits with code 1, and is not restarted. It cannot be combined with *nowait* or *snapshot*.
 
 *nowait*
 	Mount at once, and let operations wait until the cluster answers. It cannot be combined with *wait* or *bg*.
@@ -111,7 +111,7 @@ Unmount with *umount*(8), or as an ordinary user with *fusermount3 -u*. During a
 
 	See *QUICK REPLIES* for the limits.
 
-	The default is *noquickstat*, but *quorumfs init* and *join* set *quickstat*.
+	*quickstat* is off by default, but *quorumfs init* and *join* set it.
 
 *norestart*, *restart*
 	Whether a new process takes over if the background process is killed or crashes. The default
@@ -134,14 +134,13 @@ Unmount with *umount*(8), or as an ordinary user with *fusermount3 -u*. During a
 	about 16 MiB are uncommitted. See also *RESCUED CHANGES*. It cannot be combined with *sync*, *dirsync* or *cache*=0.
 
 *nowriteback*
-	Commit every change before it returns, also in the volumes that have *--writeback*. So do *sync*, *dirsync* and
-	*cache*=0.
+	Commit every change before it returns, also in the volumes that have *--writeback*. *sync*, *dirsync* and *cache*=0
+	imply this option.
 
 *inotify*
 	Report the changes of other mounts and of *quorumfs kv* to programs that use *inotify*(7). This needs root, and
-	cannot be combined with *ro*. A program that watches a whole tree reads each new directory. That can slow down a
-	write-back mount that is filling the directory, whose changes may then have to wait for the cluster. See
-	SEMANTICS.md.
+	cannot be combined with *ro*. A program that watches a whole tree reads each new directory. If a write-back mount
+	is filling that directory, its changes may then have to wait for the cluster. See SEMANTICS.md.
 
 *dbguard*, *nodbguard*
 	By default, a SQLite database in WAL mode or an LMDB database cannot be opened while another mount has it
@@ -176,8 +175,8 @@ deletes files because of *df*, it should list the mount with *ls*, which waits f
 Mount as root, outside any container, so that all users get quick replies. Other mounts have these limits:
 
 - Programs outside the mount's PID namespace get no quick replies.
-- Without CAP_SYS_PTRACE, only root and the mount's owner get them. For these two, *access*(2) and *chdir*(2) of the
-  mount point then follow the last known permissions.
+- Without CAP_SYS_PTRACE, only root and the mount's owner get them. When they call *access*(2) or *chdir*(2) on the
+  mount point, the last known permissions apply.
 - Without CAP_SYS_PTRACE or CAP_SYS_ADMIN, if two programs wait for the lookup of the same file name, one of them may
   be impossible to kill. Kill both.
 
@@ -193,16 +192,16 @@ The last known replies are stored in /var/cache/quorumfs, ~/.cache/quorumfs or _
 
 # RESCUED CHANGES
 
-A file that an interrupted write-back mount saves in lost+found has its latest name, its owner, its mtime, its new
-*user.* attributes and mode 600. New directories and symbolic links are saved too, but files that a program has
-removed are not. If *lost+found* cannot be written, the mount keeps the data and tries again, and *quorumfs status*
-shows the warning *pages-kept*.
+If a write-back mount was cut off and cannot apply its changes, it *rescues* the files to lost+found. Each has its
+latest name, its owner, its mtime, its new *user.* attributes and mode 600. New directories and symbolic links are
+saved too, but files that a program has removed are not. If *lost+found* cannot be written, the mount keeps the data
+and tries again, and *quorumfs status* shows the warning *pages-kept*.
 
 After a rescue:
 
 - The log names every affected path.
-- Open descriptors of those files return EIO. So does the next *fsync* on the mount, once the files are
-  saved, and the first *fsync* of each affected file or directory.
+- Open descriptors of those files return EIO. So does the first *fsync* of each affected file or directory. Once the
+  files are saved, the next *fsync* of any file on the mount fails too.
 - An incomplete file must not replace a good one, as when an editor renames its temporary file. If a file has lost data
   or a *fallocate*, renaming or linking it on that mount therefore fails with EIO. So does renaming a directory above
   it. This ends when you empty the file, overwrite it completely or remove it.
@@ -217,8 +216,9 @@ mount, on which calls fail with ENOTCONN.
 Calls that were in flight, including waits for a lock, fail with ECONNABORTED, and a page fault raises SIGBUS.
 An interrupted change takes effect at most once, and before any later call.
 
-A database that had no call in flight carries on. The new process updates the pid file, and keeps the file locks and
-the unlinked files that are open, except with O\_PATH. The mount loses its locks, and is fenced, in these cases:
+A database that had no call in flight carries on. The new process updates the pid file and keeps the file locks.
+Unlinked files stay open, unless they were opened with O\_PATH. In these cases, the mount loses its locks, and its
+open files return errors:
 
 - Its session has expired.
 - It had more than about 70,000 locks.
@@ -229,19 +229,21 @@ After a crash, the new process cannot tell which bytes of a mapped page a progra
 changed the file since the page was loaded, the program's changes therefore go to _lost+found_. The log
 then names the file, and its descriptors return EIO.
 
-If a crash may have lost write-back changes, the log says so, and *fsync* fails once for each descriptor that
-was open and for each changed file and directory. The descriptors that wrote return EIO, and those files cannot
-be renamed until they are written again, even after further restarts.
+If a crash may have lost write-back changes, the log says so. *fsync* then fails once for each descriptor that was
+open, and for each changed file and directory. The descriptors that wrote return EIO. Their files cannot be renamed
+until they are written again, even after further restarts.
 
-A program must not go on to remove a file whose copy was lost. Every terminal, service or other *setsid*(2) session that
-had unsent changes therefore gets EIO when it removes, renames, truncates or overwrites a file, unless the mount has
-created that file since the crash. Writes through descriptors that were already open go on. This ends for a process when its own *fsync* has failed. It ends for the whole session
-when *sync* _MOUNTPOINT_, run in that session, has failed once. Check your latest copies before you continue.
+A script that has copied a file must not remove the original if the crash has lost the copy. The mount therefore
+restricts each *setsid*(2) session, such as a terminal or a service, that had unsent changes. Its programs get EIO
+when they remove, rename, truncate or overwrite a file, unless this mount has created it since the crash. They can
+still write through descriptors that were already open. The restriction ends for a process when its own *fsync* has
+failed. To end it for the whole session, run *sync* _MOUNTPOINT_ there, which fails once. Check your latest copies
+before you continue.
 
 A mount that was started with *-f* is not restarted. Mounting again at the same path replaces a dead or restarted mount.
 
-For *--upgrade*, programs pause only while the calls in flight end and the new program starts, with an empty cache. No
-call fails, and locks, refused pages of mappings and the process id stay as they are.
+For *--upgrade*, programs pause only while the calls in flight end and the new program starts, with an empty cache.
+No call fails. The mount keeps its locks, its process id and any mapped pages that it could not write yet.
 
 The mount first checks that the new program can take over, and waits until no call is in flight. If the check fails,
 or the calls do not end, as without a quorum, the old process continues, and the command exits with 1.

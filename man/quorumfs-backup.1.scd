@@ -58,8 +58,8 @@ quorumfs-backup - write and load archives
 *-q*, *--quiet*
 	Print only errors and warnings.
 
-A backup continues through a leader change, unless the new leader has loaded a newer checkpoint, as after a restart.
-The nodes release the space of a killed backup after 60 s.
+A backup continues when the leader changes, but it can fail if the new leader has restarted or been rebuilt from a
+checkpoint since the backup began. The nodes release the space of a killed backup after 60 s.
 
 *backup* replaces a file that is not an archive only if that is confirmed on a terminal.
 
@@ -81,7 +81,7 @@ A killed backup may leave a file .quorumfs-\*.partial, which you can delete.
 
 *--force*, *--no-undo*
 	With *--replace*, these work as for *undelete --replace*. *--force* also accepts an archive of another path, or one
-	that lacks damaged files. *--no-undo* needs a regular file.
+	that lacks damaged files. With *--no-undo*, the archive must be a regular file.
 
 *--files-only*
 	Restore volumes as plain directories, and set no quotas.
@@ -90,11 +90,12 @@ A killed backup may leave a file .quorumfs-\*.partial, which you can delete.
 names a file twice, the later member replaces the earlier, as in tar.
 
 Volumes get the limits, options and schedules that they had when the backup ran, even with *--snapshot*. That needs the
-role *admin*. A target that is a volume keeps its settings, and gets those that it lacks.
+role *admin*. If you restore into an existing volume, it keeps its settings, and takes only the missing ones from
+the archive.
 
 The command fails if it cannot restore a volume or one of its settings. For example, volumes do not nest, so it cannot
-restore one into another. With a regular file, it then changes nothing. With a pipe, it stops when it reaches that
-volume.
+restore one into another. If the archive is a regular file, the command then changes nothing. If it is a pipe, the
+command stops at that volume.
 
 GNU tar differs from *restore* in these ways:
 

@@ -19,10 +19,7 @@ quorumfs-containers - provide volumes to Docker, Podman and Kubernetes
 	Each volume is a directory in _DIR_, which is inside a mount. Exclusive volumes are mounted below *--state*, by
 	default /var/lib/quorumfs-volume-plugin, so do not delete that directory while containers run.
 
-	The plugin needs root. It keeps a volume's files from landing on the local disk, as CONTAINERS.md describes.
-
-	Podman keeps an exclusive volume mounted until it unmounts it. If that mount ends, the plugin replaces it once
-	the volume is free.
+	The plugin needs root. See guides/docker.md and CONTAINERS.md.
 
 ## pod
 
@@ -34,14 +31,15 @@ The Helm chart runs these commands in its pods; see guides/helm.md.
 
 *pod prepare* *--namespace* _NAME_ *--node* _NAME_ *--state* _DIR_ [*--kubelet* _DIR_] [*--keep-for-pods* _N_]
 	Write the identities and settings of this Node's member. A missing Secret is restored from _DIR_. If the kubelet's
-	directory is on the same filesystem, the member gets a *--share* that leaves _N_ percent to further images and pods.
+	directory is on the same filesystem, the member's *--share* is set so that _N_ percent is left for images and
+	pods.
 
 *pod ready*
 	Exit with 0 if that member votes and has its data.
 
 *pod control* *--namespace* _NAME_ [*--copies* _N_] [*--compression* on|off] [*--keep-deleted* _TIME_] [*--hourly* _N_] [*--daily* _N_] [*--weekly* _N_]
-	While that member leads, serve claims and VolumeSnapshots, delete the pods of lost Nodes, and upgrade the members.
-	It needs libcurl.
+	While this Node's member is the leader, serve claims and VolumeSnapshots, delete the pods of lost Nodes, and
+	upgrade the members. It needs libcurl.
 
 *pod agent* *--node* _NAME_ *--state* _DIR_ [*--kubelet* _DIR_] [*--cache* _SIZE_]
 	Serve CSI's node service. It needs libcurl, libnghttp2 and protobuf-c.
@@ -51,7 +49,7 @@ The Helm chart runs these commands in its pods; see guides/helm.md.
 
 *pod purge* /_DIR_ [*--force*]
 	Empty that directory after a restore into it has failed. It refuses a volume that has no unfinished restore.
-	If there is no volume in or around the directory, nothing shows that a restore has failed, so the command needs *--force*.
+	Only volumes record a failed restore. A directory that is in no volume and contains none therefore needs *--force*.
 
 ## provisioner
 

@@ -22,8 +22,8 @@ If the cluster's own data fills a member's disk, the cluster is full. If another
 fills it, the member counts as faulty instead, and the others continue without it. A filesystem that has no free inodes
 counts as full.
 
-*Compaction* frees deleted data late, so a disk holds up to about twice the live data until it is nearly full. Writes
-that need the space wait for it.
+Deleted data is freed with a delay, by *compaction*. Until a disk is nearly full, it can therefore hold about twice
+the live data. Writes that need the space wait for compaction.
 
 On btrfs, ZFS and bcachefs, a node keeps up to 32 MiB in .reserve-\* files, so that it can continue on a full disk.
 Only btrfs is tested. There, the node's files get the attribute C, so btrfs neither copies, compresses nor checksums
@@ -31,9 +31,9 @@ them.
 
 ## The reserve for keys
 
-Programs such as Patroni and Vault must be able to elect a leader while the cluster is full. Each volume therefore has a
-reserve, which takes small keys over HTTP while disks, memory or a quota refuse files. Such a key has a value of at most
-4 KiB. If it is new, its name has at most eight components.
+Programs such as Patroni and Vault must be able to elect a leader while the cluster is full. Each volume therefore
+has a reserve for small keys that are written over HTTP. It is used when disks, memory or a quota have run out. Such
+a key has a value of at most 4 KiB. If it is new, its name has at most eight components.
 
 The reserve takes 256 different keys during one shortage. Transactions that take or check a lock may use more. Deleting
 a key over HTTP makes room for another, unless a snapshot has the deleted one. Locking or releasing an existing key takes
@@ -47,11 +47,11 @@ The reserve does not cover these requests:
 
 ## Faulty disks
 
-A bad sector costs its page of 4 KiB, and only if no other member has that data. A failed disk keeps serving
+A bad sector destroys one page of 4 KiB, unless another member has that data. A failed disk keeps serving
 everything else while its data moves away.
 
-If a node's other data disks cannot take the data of a faulty one, it uses *--data*, but leaves half of that
-filesystem free.
+If a node's other data disks cannot take the data of a faulty one, the node uses its data directory, but leaves half
+of that filesystem free.
 
 Some data may exist only on the faulty disk. A read of it fails with EIO if it goes to that node, and
 waits if it goes to another. While there is such data, the member cannot be removed without *--force*.
@@ -61,8 +61,8 @@ or scrub.
 
 ## Rebuilding a node
 
-A rebuild needs a quorum without the empty node. With two or four voters, half of them are enough if the leader is among
-them and has not changed since the data was lost.
+A rebuild needs a quorum without the empty node. With two or four voters, half of them are enough. They must include
+the leader, which must not have changed since the data was lost.
 
 If the new disk is too small, the node continues after you add space or delete files.
 
@@ -139,8 +139,8 @@ At 100 % of the budget
 
 At 112.5 % of the budget
 	Punching a hole and renaming to a longer name fail too. If snapshots exist, so does every rename and every change
-	of attributes. Large numbers of locks are refused, and large numbers of new clients wait. These rules also apply
-	on full disks, once the metadata has filled the files that are reserved for it.
+	of attributes. Large numbers of locks are refused, and large numbers of new clients wait. These rules also apply if
+	the disks are full and the metadata has used up its reserved space there.
 
 File locks may take an eighth of the budget, and are then refused in the same way.
 

@@ -10,14 +10,14 @@ With *--json*, most commands print one JSON object. *service list* prints an arr
 commands that run a job print one object on each line.
 In the output of *du*, *locks* and *mr*, a name that is not UTF-8 is in a field with the suffix *\_base64*.
 
-This page describes the larger objects. The page of each other command describes its fields.
+Smaller objects are described on the page of their command.
 
 # OBJECTS
 
 ## status
 
-The field *slow* lists slow links and disks that do not change the verdict. Each member has *links*, with the
-*peer*, *state*, *bytes\_per\_second* and *backlog\_seconds* of each.
+The field *slow* lists links and disks that are slow, but do not make the cluster degraded. Each member has *links*,
+with the *peer*, *state*, *bytes\_per\_second* and *backlog\_seconds* of each.
 
 Each member has the values of its scrub metrics in *scrub\_\** fields, and also *missing\_bytes*, *refill\_seconds* and
 *behind\_seconds*. Its field *file\_data* is *complete*, *checking*, *refilling* or *incomplete*. The last means that
@@ -52,8 +52,8 @@ Otherwise the JSON object has the following fields. *status --json* has it in th
 	The settings; *copies* is the number that is now in effect
 
 *survives*, *size\_bytes*, *available\_bytes*
-	How many more members can lose their disks; the capacity for file data; and the space that a write can take at
-	once, without waiting for snapshots to be deleted or logs to be compacted
+	*survives* is how many more members can lose their disks. *size\_bytes* is the capacity for file data.
+	*available\_bytes* is what a write can take without waiting for space to be freed.
 
 *bytes\_by\_copies*, *volume\_columns\_by\_copies*
 	The first is an array with the bytes of file data that have 0, 1, 2 and more reachable copies. Data with one parity
@@ -61,7 +61,8 @@ Otherwise the JSON object has the following fields. *status --json* has it in th
 	because of *parity on --volumes*.
 
 *short\_bytes*, *moving\_bytes*, *move\_bytes\_per\_second*, *obstacle*
-	Data that lacks a copy or column, data that has yet to be copied, the recent speed, and why that cannot finish, or null
+	Data that lacks a copy or column, data that has yet to be copied, and the recent speed. *obstacle* says why the
+	copying cannot finish, or is null.
 
 *members*
 	For each: *id*, *witness*, *reachable*, *state* (*in*, *out* or *draining*), *held\_bytes*
@@ -80,8 +81,8 @@ The JSON object has the fields *enabled*, *bytes* and *stored\_bytes*.
 
 The object of *compression rewrite* has *enabled*, *examined\_bytes*, *rewritten\_bytes*, *stored\_before\_bytes* and
 *stored\_after\_bytes*. *needed\_bytes* is the extra space that the rewrite takes, and *available\_bytes* is what it
-may take. *shared\_bytes*, *changed\_bytes* and *unreadable\_bytes* were skipped. If it stops, *obstacle* is space,
-snapshots, memory, backup, member or standby.
+may take. *shared\_bytes*, *changed\_bytes* and *unreadable\_bytes* count skipped data. If the rewrite stops,
+*obstacle* is space, snapshots, memory, backup, member or standby.
 
 ## du
 
@@ -93,12 +94,12 @@ path, bytes, inodes
 quotas
 	Each quota that applies to the directory, however little of it is used, with *kind*, *name*, *id*, *limit\_bytes*,
 	*limit\_inodes* and *limit\_retained\_bytes*. What the directory's own tree uses of the quota is in *bytes*,
-	*inodes*, *excess\_bytes*, *xattr\_bytes* and *further\_names*. The rest is in *elsewhere\_bytes*,
-	*elsewhere\_inodes*, *deleted\_bytes*, *deleted\_inodes* and *retained\_bytes*.
+	*inodes*, *excess\_bytes* (partly overwritten compressed blocks), *xattr\_bytes* and *further\_names* (hard links).
+	The rest is in *elsewhere\_bytes*, *elsewhere\_inodes*, *deleted\_bytes*, *deleted\_inodes* and *retained\_bytes*.
 
 deleted\_open\_bytes, deleted\_open, freeing\_bytes, used\_bytes
-	Only for the root: deleted files that are still open, their *bytes* and *inodes* for each *mount*, deleted files
-	that are being freed, and the sum that df(1) shows as used.
+	Only the root has these. The first two count deleted files that are still open, in total and as *bytes* and
+	*inodes* for each *mount*. The others count deleted files that are being freed, and all that df(1) shows as used.
 
 snapshot\_bytes, backup\_bytes, retained
 	Only for the root: data that only snapshots or running backups keep, and the *bytes* that snapshots keep for each
@@ -128,8 +129,8 @@ processes, files, all\_users
 The fields count from the start of the mount process:
 
 writeback, writeback\_volumes, uptime\_ms, waiting\_requests, restarts, upgrades
-	The option, the write-back volumes that the mount has used, the age of the process,
-	unanswered requests, and how often the process was replaced.
+	Whether write-back is on, the write-back volumes that the mount has used, the age of the process, unanswered
+	requests, and how often the process was replaced.
 
 inotify, inotify\_events, inotify\_weakened, inotify\_missed, inotify\_gaps
 	Whether change events are on, and how many were replayed, inexact or missed since mounting.
@@ -161,8 +162,8 @@ kept\_bytes
 
 refused\_writes, last\_refused\_write\_us
 	The number of requests that have failed with ENOSPC or EDQUOT, and the time since the last such failure. That time
-	covers only failures of the user who asks, of root, and of the asking process's descendants. It is null if there was
-	none.
+	considers only the requests of your user, of root, and of the calling process's descendants. It is null if none has
+	failed.
 
 late\_changes, rescued\_changes, rescued\_files
 	The results of interrupted write-back; see CACHING.md.
@@ -181,8 +182,9 @@ by an exclusive mount that is not part of the service.
 
 Each machine has *host*, *state* and *last\_reason*. Its state is *waiting*, *starting*, *running*, *stopping*,
 *paused* if one of its units was stopped, *failed* if it has given up, *silent* if it may be frozen, *adding* if
-*service add* has not finished there, *drained*, *unfit* or *absent*. The field *drained* is a boolean. The texts
-*difference* and *fault* say why it is unfit or does not answer, and *failed\_unit* names a job that has failed.
+*service add* has not finished there, *drained*, *unfit* or *absent*. The field *drained* is a boolean. *difference*
+says why the machine is unfit, and *fault* why it does not answer. *failed\_unit* names a systemd unit that has
+failed.
 
 ## locks
 
@@ -202,8 +204,8 @@ The JSON object has *enabled*, *complete* and *accounts*. *enabled* is false bef
 
 An account is a user, a group or a volume. Each has *kind*, *name*, *id*, *bytes*, *files*, *unlinked\_bytes*,
 *retained\_bytes*, *max\_bytes*, *max\_files* and *max\_retained\_bytes*. *writes\_refused* is true while its writes
-fail because it retains too much. For a user or group, *own\_limits* says whether it has limits other than the
-defaults. For a volume, *user\_quotas* says whether the quotas of users and groups apply in it.
+fail because snapshots keep too much of its old data. For a user or group, *own\_limits* says whether it has limits
+other than the defaults. For a volume, *user\_quotas* says whether the quotas of users and groups apply in it.
 
 # SEE ALSO
 

@@ -127,11 +127,11 @@ absolute path of a file in a mount can stand for its key.
 	How long to wait for a reply while no data moves. The default is 30s, and 0 means no limit.
 
 *--in-place*
-	Always overwrite the file, as one that is bind-mounted into a container needs. A program that reads it in several
+	Always overwrite the file. Use this if the file is bind-mounted into a container. A program that reads it in several
 	calls can get parts of two values.
 
 *--replace*
-	Always store a new file. Other names and locks stay with the old one, and quotas need space for both.
+	Always store a new file. Hard links and locks stay with the old file. Both files must fit into the quotas.
 
 *--json*
 	Print JSON, including versions. Bytes that are not UTF-8 are encoded in base64.

@@ -17,9 +17,10 @@ quorumfs-lock - run a command on one machine at a time, and list locks
 *quorumfs lock* [_OPTIONS_] _FILE_ -- _COMMAND_ [_ARGUMENT_...]
 
 Runs _COMMAND_ under an exclusive *flock*(2) lock on _FILE_, a regular file in a mount that is created if necessary.
-The command and all its descendants are stopped if the lock is no longer confirmed. *QUORUMFS_FENCE* in its
-environment is greater than that of every earlier holder. INT, QUIT and TERM are passed to all descendants, and HUP,
-USR1 and USR2 to those in the command's process group. Ctrl-Z suspends the command, which keeps the lock.
+The command and all its descendants are stopped if the cluster no longer confirms the lock. The variable
+*QUORUMFS_FENCE* gives the command a number that is greater than that of every earlier holder. INT, QUIT and TERM
+are passed to all descendants, and HUP, USR1 and USR2 to those in the command's process group. Ctrl-Z suspends the
+command, which keeps the lock.
 
 As under *flock*(1), the command inherits the caller's descriptors, limits, ignored signals and terminal. Do not
 stop *quorumfs lock* with SIGSTOP. It can then no longer confirm its lock, so the command is ended.
@@ -28,15 +29,15 @@ The exit code is that of the command, 128 plus the signal that ended it, or 126 
 the lock was lost.
 
 *--wait* _DURATION_
-	Give up after this time, also during an outage. With 0, give up if the lock is held, or with code 3 if the
-	cluster does not reply. The default is to wait forever.
+	Give up after this time, also during an outage. With 0, give up at once if the lock is held. If the cluster does
+	not reply then, the exit code is 3. The default is to wait forever.
 
 *--once-per* _DURATION_
 	Skip the command, and exit with 0, if a run has succeeded on any machine within about _DURATION_. That time counts
 	from when the earlier run was requested, and the machines' clocks need not agree. For a job that cron starts, give
 	half of its interval.
 
-	The time is stored in an attribute of _FILE_. Use one file for each job, which the caller must be allowed to write.
+	The time is stored in an attribute of _FILE_. The caller must be allowed to write it. Use one file for each job.
 
 *--grace* _DURATION_
 	End the processes that still run this long after the command. The default is 30s.

@@ -28,10 +28,9 @@ name with which it joined.
 	Make a learner a voter.
 
 *member remove* _ID_ [*--revoke*] [*--force*]
-	Move a member's data to the others and remove it. It may be the leader, or be down if its data has
-	other copies. With *--force*, remove it even if its data cannot move, and list the files that this
-	damages. With *--revoke*, also revoke its machine, even if
-	the member was removed earlier.
+	Move a member's data to the others and remove it. The member may be the leader. It may also be down, if its data
+	has other copies. With *--force*, remove it even if its data cannot move, and list the files that this damages.
+	With *--revoke*, also revoke its machine, even if the member was removed earlier.
 
 *member remove* _ID_ *--cancel*
 	Keep a member whose removal was interrupted.
@@ -44,9 +43,9 @@ name with which it joined.
 	Name the member's zone, as *init --zone* does.
 
 *member ok-to-stop* _MEMBER_... | *--zone* _NAME_ [*--wait* _TIME_] [*--json*]
-	Exit with 0 if every file stays readable and writes continue while these members are stopped. Otherwise, also
-	without a quorum, print the reason and exit with 1. With *--wait*, keep checking for this long. Name all members
-	that are to be down together. The name of a zone or machine stands for all its members.
+	Exit with 0 if every file stays readable and writes continue while these members are stopped. If not, or if there
+	is no quorum, print the reason and exit with 1. With *--wait*, keep checking for this long. Name all members that
+	are to be down together. The name of a zone or machine stands for all its members.
 
 *--dry-run*
 	Only preview *remove* or *replace*, as for *leave*.

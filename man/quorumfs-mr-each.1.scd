@@ -36,9 +36,9 @@ A name must never run as code, so pass names to a script as arguments:
 sh -c 'tr a-z A-Z < "$1" > "$2"' sh {} {out}
 ```
 
-The job refuses a placeholder that a shell might interpret, as in *sh -c 'gzip {}'* or after *ssh* or *watch*, and its
-message explains why. It also refuses a command without {}, and the other placeholders of GNU parallel, such as {.}. A
-command that needs a literal {} belongs in a script file.
+The job refuses a placeholder that a shell might interpret, as in *sh -c 'gzip {}'* or *ssh host2 gzip {}*. It also
+refuses a command without {}, and the other placeholders of GNU parallel, such as {.}. A command that needs a
+literal {} belongs in a script file.
 
 ## Inputs and results
 
@@ -104,9 +104,9 @@ workers.
 
 # UPDATES
 
-*--update* runs the files that are new, have failed or lack a result, and those whose size, mtime or
-contents have changed. The contents of a file above 256 MiB are not compared. Such a file runs again if its ctime or inode
-number has changed.
+*--update* runs the command for each file that is new, has failed or lacks a result. It also does so if a file's
+size, mtime or contents have changed. The contents of a file above 256 MiB are not compared. Such a file runs again
+if its ctime or inode number has changed.
 
 All files run again if you change the command, a script that it names, a *--set* or a *--file*. After such a change,
 repeat the command line instead of using *--resume*.
@@ -116,9 +116,9 @@ unless the command has made the new file more private or has made it executable.
 results. The directory .mr-update in the output records what the job made, and holds the lock that refuses a second
 update.
 
-A file that the job did not make, or that was edited since, is never removed, and is replaced only with *--force*. If
-a result cannot be published for that or another reason, the update publishes the others and exits with 1. The next run
-tries again.
+The output may have files that the job did not make, or that someone has edited. The job never removes these, and
+replaces them only with *--force*. If a result cannot be published for that or another reason, the update publishes
+the others and exits with 1. The next run tries again.
 
 With an empty list for *--files-from*, the job converts nothing, but *--delete* still removes the results of deleted inputs.
 

@@ -42,7 +42,8 @@ sort. With only *--where* or *--columns*, it copies the selected rows in their o
 
 *--missing* _LIST_
 	Read cells with one of these texts as empty, as in *--missing NA,-*. An item _COLUMN_=_TEXT_ applies to that column
-	alone. A key needs that form, because the country NA may be Namibia. Put a text that has an equals sign in double quotes.
+	alone. Key columns need that form, because a key such as NA could mean Namibia. Put a text that has an equals sign
+	in double quotes.
 
 *--csv-escape* _C_
 	The character that escapes a quote inside CSV quotes.
@@ -56,7 +57,7 @@ sort. With only *--where* or *--columns*, it copies the selected rows in their o
 *--field-separator* _C_|*blanks*
 	The character between fields. With *blanks*, a built-in mapper other than join divides lines at runs of spaces and
 	TABs, as *awk*(1) does. If the job selects columns by number, a field that a line lacks is then empty. If _C_ is a
-	single space, a leading or repeated space before a column that the job uses fails the job.
+	single space, the job fails on an extra space anywhere before a column that it uses.
 
 *--keep-formulas*
 	Write every cell of CSV output unchanged, even if a spreadsheet would run it.
@@ -75,8 +76,8 @@ sort. With only *--where* or *--columns*, it copies the selected rows in their o
 	*sum*, *min*, *max* and *mean*, each followed by a colon and a column.
 
 *--sort-key* _NAME_[:_OPTS_], *--limit* _N_
-	Order the rows of the result, and write only the first _N_, as one part. A key is a column of the result, such as
-	count:r, sum\_units or sum:units, or its position. In either case, numbers sort as numbers; see *Sort keys*.
+	Order the rows of the result, and write only the first _N_, as one part. _NAME_ is the name or position of a column
+	of the result, such as sum\_units or sum:units. Numbers sort by value; see *Sort keys*.
 
 The first three options may be repeated. Put a name that contains a comma in double quotes.
 
@@ -136,18 +137,19 @@ it goes to CSV output or to a next job.
 	With inner, the default, the result has a row for each pair of matching rows. With left, it also has each row of
 	the input that has no match, with empty fields appended. With anti, it has only those rows, and appends nothing.
 
-A row of the result has the input's columns and then the other table's without its key, separated by TABs.
-*--output-header* names them. If a table or the output is CSV, a field that starts with a quote or contains a TAB or a line
-end is quoted as in CSV. Otherwise a row with a TAB inside a field is bad. The order of the rows is not promised.
+A row of the result begins with the input's columns. The other table's columns follow, except for its key. The
+columns are separated by TABs, and *--output-header* names them. If a table or the output is CSV, a field that
+starts with a quote or contains a TAB or a line end is quoted as in CSV. Otherwise a row with a TAB inside a field
+is bad. The order of the rows is not promised.
 
 A key with an empty field matches nothing. The counter join:matched\_rows has the number of input rows with a match. Without
-a header, the first row sets the width of a table. *--skip-bad* applies to both tables. The other table must have a header
-or a row, except in an anti join without *--header*.
+a header, the first row sets the width of a table. *--skip-bad* applies to both tables. The other table may be
+completely empty only in an anti join without *--header*.
 
 Both tables may have any size, but the join is faster if the other one fits into three quarters of *--memory*.
 
-After *--then*, a join knows the format of CSV output, and of a table that a built-in program has written. Options such
-as *--input-format* then describe only the table of *--with*.
+A join after *--then* knows the format of its input if the previous job wrote CSV or was a built-in program for
+tables. Options such as *--input-format* then describe only the table of *--with*.
 
 # READING TABLES
 
@@ -180,13 +182,13 @@ A bad row fails a job that uses columns, unless *--skip-bad* leaves it out.
 |  A separator after the last column
 :  It is ignored if every row has one.
 |  A last row with a number and a label such as Total, in CSV or below a header
-:  The row is bad. It counts as data if one of the 1,000 rows before it has the same label, or if you give that column the type text.
+:  The row is bad. To accept it, give that column the type text. It is also accepted if one of the 1,000 rows before it has the same label.
 |  A NUL, or a used cell that is not UTF-8 or not the number or time that the job needs
 :  The row is bad.
 |  A blank line, or an empty row of a spreadsheet
 :  It is not bad.
 |  The header again, in a table with several columns
-:  That row is left out. The job fails if all names are numbers, or if their order or letter case differs.
+:  That row is left out. The job fails instead if the names are all numbers, or are repeated in another order or letter case.
 |  The header again, in a table with one column
 :  The job fails without a *--type*. With the type text, the row is data. With another type, it is left out.
 |  Files with different headers
@@ -196,22 +198,23 @@ A bad row fails a job that uses columns, unless *--skip-bad* leaves it out.
 
 ## Types
 
-*--type* applies to keys, sort keys, conditions, periods, *distinct*, *min* and *max*. A _FORMAT_ has the conversions of
-*strptime*(3), except %Z, %n, %t and weeks, and %s must stand alone. After a point, comma or colon, %f reads a fraction of
-a second, which a cell may omit. If the format has a day or month but no year, the year follows it after an @.
+*--type* applies to keys, sort keys, conditions, periods, *distinct*, *min* and *max*. A _FORMAT_ has the
+conversions of *strptime*(3), except %Z, %n, %t and weeks. %s cannot be combined with anything else. After a point,
+comma or colon, %f reads a fraction of a second, which a cell may omit. If the format has a day or month but no
+year, append the year, as in %b %d@2024.
 
 A cell must follow the format exactly, apart from letter case, spaces and leading zeros. For example, %d.%m.%Y accepts
-1.2.2024 but not 1.2.24. A zero may be missing only between separators.
+1.2.2024 but not 1.2.24. A leading zero may be omitted only if separators delimit the number.
 
 A _ZONE_ is a name from /usr/share/zoneinfo, which each host must have. It also applies to the value of a condition. A row
 is bad if its time falls into the hour that is skipped in spring. A time in the repeated hour of autumn is ambiguous, and
 fails the job if that may change the result. To choose one of the two times, add @earlier or @later after the zone.
 
 A key is printed in one spelling. For example, 5.0 and 5e0 become 5, and the format %m/%d/%Y prints 1/2/2024 as
-01/02/2024. A time without a _FORMAT_ becomes 2024-05-31T06:15:00Z, or only its date at midnight.
+01/02/2024. Without a _FORMAT_, a time is printed as 2024-05-31T06:15:00Z, and midnight as a plain date.
 
 In a join, *--type price=number* applies to each table that has a column named price. A column number, as in *--type
-3=number*, refers to the columns of the joined row. A column of *--on* without a type takes that of its partner.
+3=number*, refers to the columns of the joined row. If only one column of an *--on* pair has a type, both use it.
 
 After a mapper of your own, a type applies only to *--sort-key*, and _COLUMN_ is the number of a field that it prints.
 
@@ -303,7 +306,7 @@ Conditions, periods, *min*, *max* and the sort option t read these times without
 :  The row is bad.
 |  2024053108, or a zone such as CST, +2 or -10
 :  It has several meanings, so the job fails without a _FORMAT_.
-|  Seconds beside milliseconds, or the zone +02 beside the amount +25
+|  A column that mixes seconds and milliseconds, or times that are followed by +02 (a zone) in one row and +25 (no zone) in another
 :  The job fails.
 
 If spaces divide the fields, a time can span several of them, as in 2024-05-31 08:15:00 +0200. Name only its first
@@ -311,8 +314,8 @@ field. In other tables, give the range of columns, as in *--sort-key day,time:t*
 
 ## Sort keys
 
-With the mappers sort and identity, *--sort-key* takes _NAME_[,_NAME_][:_OPTS_]. If a column is named 2, write 2,2
-for the second column, and 2:r for the named one in reverse.
+With the mappers sort and identity, *--sort-key* takes _NAME_[,_NAME_][:_OPTS_]. If a column is named 2, then 2:r
+sorts that column in reverse, and 2,2 selects the second column.
 
 Without options or with r alone, a column sorts by its *--type*. Without a type, the cells of a named column or
 of a field of JSON Lines decide the order:
@@ -334,12 +337,12 @@ compares text.
 
 ## Named columns
 
-With *--header* and a column name, each file is read in the way that gives it the named columns, with a warning for each
+If a job has *--header* and names a column, it works out the layout of each file from that name. It warns of each
 assumption:
 
 - The separator is a comma, a semicolon or a TAB, or the character that a first line such as *sep=;* declares.
   *--field-separator* overrides both.
-- A name that no column has exactly may differ in its letter case.
+- If no column has exactly that name, letter case is ignored.
 - The header may be any of the first 1,000 lines, below comments or lines with fewer cells.
 
 If the job cannot tell which separator or which header line is meant, it fails and shows both candidates. If files
@@ -351,8 +354,9 @@ Without a column name, only blank lines and *sep=* may precede the header. A tit
 
 These rules apply to the cells that built-in programs read as numbers. Commands must print plain numbers.
 
-With *--decimal-mark*, the other mark, a space or an apostrophe may separate the thousands, and a number that does not fit
-makes its row bad. Without it, an ambiguous number fails the job, even with *--skip-bad*:
+*--decimal-mark* chooses the point or the comma. The other one, a space or an apostrophe may then separate the
+thousands. A number in any other form makes its row bad. Without the option, an ambiguous number fails the job, even
+with *--skip-bad*:
 
 [[ *Input*
 :[ *Result*
@@ -377,7 +381,8 @@ cells and the header of the input. The lines of other programs are divided at TA
 TABs if it has one, and is otherwise a row of CSV.
 
 A cell that starts with =, +, - or @ and is no number gets an apostrophe in front, so that a spreadsheet shows it as
-text. In a chain, only the final result has these apostrophes, but a command at its end also reads them.
+text. In a chain, only the final result has these apostrophes. If the last job is a shell command, its input has
+them too.
 
 ## The account of rows
 
@@ -388,7 +393,8 @@ table\_rows\_read
 	The rows of the input. It is the sum of all other counters that begin with table\_rows.
 
 table\_rows\_header, table\_rows\_blank, table\_rows\_filtered, table\_rows\_skipped
-	Headers with the lines above them and comments, blank rows that were ignored, and the rows that *--where* and *--skip-bad* left out.
+	The first counts headers, the lines above them and comments. The others count ignored blank rows, and the rows that
+	*--where* and *--skip-bad* left out.
 
 table\_where\_1, table\_where\_2, ...
 	The rows that each *--where* left out. A row counts for the first condition that it fails.
@@ -407,8 +413,8 @@ table\_cells\_absent
 
 table\_cells\_altered
 	The sum of table\_cells\_missing (emptied), table\_cells\_number (converted to a plain number), table\_cells\_sign
-	(read without a sign) and table\_cells\_formula (given an apostrophe). They include the cells of *--with*,
-	and those that *--where* tests, even in a row that it drops.
+	(stripped of a currency or percent sign) and table\_cells\_formula (given an apostrophe). They include the cells of
+	*--with*, and those that *--where* tests, even in a row that it drops.
 
 In a chain, the counters of earlier jobs have a prefix, as in job1\_table\_rows\_read.
 

@@ -27,14 +27,14 @@ cc -shared -fPIC $(pkg-config --cflags quorumfs) -o app.so app.c
 A _JOB_ is a job directory, the job's output path, or its id. The job's *coordinator* is the process that plans it,
 such as *mr run*. It gives the tasks to the *workers*.
 
-A job gives the right result, or fails, names the cause and keeps the earlier output. A warning reports an assumption,
-or trouble that the job has overcome.
+A job either gives the right result, or fails and names the cause. Except with *--update*, a failed job keeps the
+earlier output. A warning reports an assumption, or trouble that the job has overcome.
 
 # COMMANDS
 
 *mr run*
-	Run a job and start its workers. *--then* starts the options of another job, which reads the output of
-	the previous one.
+	Run a job and start its workers. *--then* starts the options of another job, which reads the output of the previous
+	one. Such jobs form a *chain*.
 
 *mr each*
 	See *quorumfs-mr-each*(1).
@@ -102,8 +102,8 @@ or trouble that the job has overcome.
 	In a chain, give the option to each job that needs it.
 
 *--resume* _JOB_
-	Continue a job whose coordinator has stopped. For a finished job, it fails if the output is gone, or if _JOB_ is
-	an output for which a later run has been started.
+	Continue a job whose coordinator has stopped. Resuming a finished job fails if its output is gone. It also fails if
+	you name the job by an output that a later job uses.
 
 *--standby*
 	With *--resume*, wait and take over when the coordinator stops.
@@ -145,8 +145,9 @@ or trouble that the job has overcome.
 	The memory that a task uses before it spills to disk. The default is 256M.
 
 *--split-size* _SIZE_|*auto*
-	The input size of a map task. The default is 16M. A built-in mapper may use another size if that cannot change the
-	result. With *auto*, the job chooses sizes that keep all workers busy, also for your own mapper.
+	The size of a *split*, which is the input of one map task. The default is 16M. A built-in mapper may use another
+	size if that cannot change the result. With *auto*, the job chooses sizes that keep all workers busy, also for your
+	own mapper.
 
 *--fit-workers* _N_
 	Plan the tasks for _N_ workers. The default is the number that the job starts, and 16 for *--launcher*
@@ -160,8 +161,8 @@ or trouble that the job has overcome.
 	again when its worker is slow or lost.
 
 *--backup-attempts*
-	Allow a second attempt beside a slow one for commands that get none by default. Those are the commands of a job
-	without reducers, and a sole reducer. Use it only if the command writes nowhere but to stdout, TMPDIR and {out}.
+	A job normally starts a second attempt beside a slow one, except for a sole reducer or in a job without reducers.
+	This option removes those exceptions. Use it only if the command writes nowhere but to stdout, TMPDIR and {out}.
 
 *--task-timeout* _SECONDS_
 	Restart a task that makes no progress for this long. The default is 300.
@@ -177,8 +178,8 @@ or trouble that the job has overcome.
 	Skip up to _N_ bad rows, or records on which the mapper fails; see *Bad records*.
 
 *--stateful*
-	Use this with *--skip-bad* if the mapper needs earlier records to accept a later one. Before the job skips a record,
-	it then always confirms that the mapper fails on it after reading the earlier records of its split.
+	Use this with *--skip-bad* if the mapper needs earlier records to accept a later one. The job then tests a suspect
+	record together with the earlier records of its split.
 
 In addition to *--memory*, a task needs about ten copies of its largest record, a decompression window and the
 application's own state.
@@ -364,10 +365,10 @@ frequent, let the script leave them out itself. A record is skipped
 only if it fails repeatedly, and on two hosts if the job has them.
 
 A dangling link or a special file can be skipped too, and counts as one record. With *--input-format files*, a file
-that changes or hangs its command is skipped too. Any other hang fails the job, and so does a failure of a reducer. The job also
-fails if it would have to skip every row that has a value.
+that changes or hangs its command is skipped too. Any other hang fails the job, and so does a failure of a reducer.
+The job also fails if skipping would leave no row with a value.
 
-*skipped\_records* counts them, and \_skipped in the output lists the file, offset, length and
+*skipped\_records* counts the skipped records, and \_skipped in the output lists the file, offset, length and
 reason, up to 1 MiB for each task.
 
 # ORDER AND PATTERNS
@@ -439,19 +440,19 @@ could contain ../ or a slash.
 
 # FAILURES
 
-A resumed job keeps its finished reduce tasks, and map outputs stay in *--workdir* for at least ten minutes. A changed
-mapper or combiner reruns all tasks, and a changed reducer the reduce tasks.
+A resumed job keeps its finished reduce tasks, and map outputs stay in *--workdir* for at least ten minutes. If the
+mapper or combiner has changed, all tasks run again. If only the reducer has, the reduce tasks do.
 
 After an upgrade, a resumed job may run its tasks again. If *--resume* refuses a job of another release, cancel that job and
 start it again.
 
-If two running jobs have the same output, only the first to finish succeeds. If several jobs with that output have stopped,
-only the one that has come furthest is kept. It is removed when another job succeeds, when its input changes, or when space
-is short.
+If two running jobs have the same output, only the first to finish succeeds. If several jobs with one output have
+stopped, only the one that has come furthest can be resumed. Its work is deleted when another of them succeeds, when
+its input changes, or when space is short.
 
-A task is stuck after *--task-timeout* without reading, writing or counting. A job fails when a task has failed *--attempts*
-times, or has lost its worker ten times as often. A retry prefers another machine.
-A built-in program that meets bad data fails the job at once.
+A task makes progress while it reads, writes or reports counters. A job fails when a task has failed
+*--attempts* times. Losing a worker has a separate limit, which is ten times as high. A retry prefers another
+machine. A built-in program that meets bad data fails the job at once.
 
 # HADOOP STREAMING
 
@@ -496,8 +497,8 @@ MR\_FILES
 	For a reducer, an empty directory; see *Named files*.
 
 MR\_SLOT
-	The lowest number, from 0, that no other running task has on this host, in any job. A container with its own
-	network counts as a host.
+	A number that no other running task of any job has on this host. The lowest free one is used, from 0. A container
+	with its own network counts as a host.
 
 my.top-n, my\_top\_n
 	The value of *--set my.top-n=...*.
@@ -515,8 +516,8 @@ coordinator's.
 
 # FILES
 
-A job keeps its state in .NAME.mr-ID beside the output NAME. A *--local* job writes none of these files there, and a
-job of built-in programs may not if it succeeds within a second.
+A job keeps its state in .NAME.mr-ID beside the output NAME. A *--local* job writes none of the following files. A
+job of built-in programs may omit them if it succeeds within a second.
 
 now/progress, now/progress.json
 	The phase, finished tasks, workers, rate and time left.
@@ -552,14 +553,13 @@ job's user can read it. In two cases, a job makes its own key although the machi
 that is started by hand uses its mount's or this machine's identity.
 
 Every second, coordinators and workers read the revoked certificates from QUORUMFS\_CLUSTER or the output's cluster. If that
-fails, they warn and keep the last list. A worker that is given only an address needs the variable, or must start inside
-the mount.
+fails, they warn and keep the last list. If you give a worker only an address, set QUORUMFS\_CLUSTER or start it
+inside the mount.
 
 # EXIT STATUS
 
-The exit code is 0 on success, 1 if the job failed, and 2 for an invalid command line. Only a failed
-*--update* may have published a part of its results. After Ctrl-C, a job dies of SIGINT, which a shell
-reports as 130.
+The exit code is 0 on success, 1 if the job failed, and 2 for an invalid command line. After Ctrl-C, a job dies of
+SIGINT, which a shell reports as 130.
 
 # EXAMPLES
 

@@ -35,9 +35,9 @@ reloads its identity.
 	Keep file data on this further disk, and only the log and metadata in *--data*. Repeat the option for up to 24
 	disks, in any order. Existing data moves there. The node writes nothing to an unmounted mount point.
 
-	The command *disk* cannot change a node that was started by hand. Create files instead, while it runs. The file
-	_DIR_/new makes it use a replaced or emptied disk. The file _DIR_/retire makes it move the data off a disk, or give
-	up a lost one. Remove the option when *status* shows that disk as retired.
+	The command *disk* cannot change a node that was started by hand. Control such a node by creating files while it
+	runs. _DIR_/new makes it use a replaced or emptied disk. The file _DIR_/retire makes it move the data off a disk,
+	or give up a lost one. Remove the option when *status* shows that disk as retired.
 
 	If a new _DIR_ does not seem to be on a disk of its own, the node waits for one to be mounted there. Create
 	_DIR_/use-this-filesystem to use it anyway.

@@ -61,8 +61,8 @@ comment needs a space before its #.
 	Further options for *quorumfs node*, separated by spaces.
 
 *NOTIFY*
-	A shell command, in quotes, that quorumfs-notify.timer runs as root when the cluster's health changes. It is
-	expanded only then, whichever quotes it has. See *quorumfs-status*(1). A change needs no restart.
+	A shell command, in quotes, that quorumfs-notify.timer runs as root when the cluster's health changes. Its
+	variables are expanded when it runs, even in double quotes. See *quorumfs-status*(1). A change needs no restart.
 
 # SEE ALSO
 

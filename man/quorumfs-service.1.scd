@@ -18,14 +18,15 @@ A service is a set of systemd units that run on whichever machine has their volu
 *start*, *stop*, *move* and *drain* work on any machine, and _NAME_ may then also be the path of the volume.
 
 *service add* _NAME_ [_UNIT_...]
-	Let this machine run the units, with their parts and the jobs that they trigger, whenever it has the volume. The
-	command stops the units, and from then on they start only while this machine has the volume.
+	Let this machine run the units whenever it has the volume. That includes the units that are PartOf= them or that
+	they trigger. The command stops the units, and from then on they start only while this machine has the volume.
 
 	A missing volume is created. If the volume is empty and has no service yet, the files in the mount points are copied
 	into it. The command returns when the service runs on some machine, unless *service stop* has stopped it.
 
-	Whatever you omit comes from the service's description, so a further machine needs only _NAME_. On a machine that
-	already has the service, other options or further units change the description. On a new one, they are refused.
+	The cluster stores the units and options as the service's *description*, so a further machine needs only _NAME_. To
+	change the description, give other options or further units on a machine that already has the service. A new
+	machine cannot change it.
 
 	The command refuses a _NAME_ that belongs to another volume, and a volume whose service has another name. If a
 	socket has Accept=yes, its template must be PartOf= the socket.
@@ -51,8 +52,7 @@ A service is a set of systemd units that run on whichever machine has their volu
 	only to this machine, and an empty command removes the check.
 
 *--replace*
-	Replace the description by what this machine would run. The units and mount points that you give replace the former
-	ones.
+	Write the description anew from this machine. The units and mount points that you give replace the former ones.
 
 *service remove* _NAME_
 	Undo *add* on this machine. If it runs the service, that moves away. The volume stays, and the units stay disabled.
@@ -82,9 +82,9 @@ A service is a set of systemd units that run on whichever machine has their volu
 
 *service contend* _NAME_ [*--clean-up* | *--cover* | *--bind*]
 	The program of quorumfs-volume@_NAME_.service. On SIGHUP, it replaces itself with the installed program, and its
-	service keeps running. With *--clean-up*, it kills what a crashed contender has left. With *--cover*, it only
+	service keeps running. With *--clean-up*, it kills the processes that its crash has left. With *--cover*, it only
 	protects the mount point against writes, which quorumfs-cover@_NAME_.service does early in each boot. With *--bind*,
-	it writes the drop-ins of all tied units to the directory _NAME_, for systemd's generator.
+	it writes the drop-ins for the units of all services to the directory _NAME_, for systemd's generator.
 
 *service suspend* [*--force*]
 	Unmount, stop the node, and keep both from starting at boot. The machine stays a member.

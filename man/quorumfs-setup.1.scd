@@ -85,7 +85,7 @@ interruption, or to correct *--address*, *--data* or *--http*.
 	Vote, but keep file data only until the other members have it. A machine that replaces a witness becomes one even
 	without this option, unless it has data disks.
 
-If a cluster has gone from three storage members to two, the next one that joins brings back the third copy. If it lacks
+A cluster that has shrunk to two storage members returns to three copies when another joins. If the new member lacks
 the space, *join* warns, and the cluster keeps two copies until you run *copies auto*.
 
 ## token
@@ -130,8 +130,8 @@ it or use it for something else.
 It changes nothing if the cluster would lose its majority, or if the data cannot move.
 
 *--force*
-	Leave in spite of these obstacles: a mount is in use or keeps pages that the cluster has refused; the cluster cannot
-	be reached; this is its last node; or the data cannot move. The command lists the files whose only copy is here.
+	Leave even if the cluster cannot be reached, this is its last node, or the data cannot move. Also unmount a mount
+	that is in use or has unwritten pages of a mapping. The command lists the files whose only copy is here.
 
 *--dry-run*
 	Print the space and the failures survived, before and after, and change nothing. The exit code is 1 if the change

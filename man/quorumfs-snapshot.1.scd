@@ -20,8 +20,8 @@ quorumfs-snapshot - take snapshots, and restore files from them
 *snapshot* _VERB_ *--volume* _PATH_ ...
 	Use the snapshots and the schedule of one volume. Such a snapshot contains only that volume. *delete --all* deletes
 	all of them. A command that is given a path in the volume finds these snapshots too. SNAPSHOTS.md describes what
-	happens if the cluster has one of the same name. After a switch to a standby, the old source keeps a volume's
-	snapshots even if the new source deletes that volume. Use the _PATH_ that *list* shows for them.
+	happens if the cluster has one of the same name. A standby keeps the snapshots of a volume that its source has
+	deleted. Use the _PATH_ that *list* shows for them.
 
 *snapshot list* [*--json*]
 	Show the snapshots, the space that they retain, and the schedules.
@@ -43,14 +43,14 @@ quorumfs-snapshot - take snapshots, and restore files from them
 	schedule therefore keeps that period, unless you give *--every* or *--off*.
 
 *snapshot schedule --when-full* keep-day|keep|delete
-	Choose which scheduled snapshots a write may delete when it finds the disks full. A write that needs the space of
-	the others fails. The default, keep-day, spares the newest one that is at least a day old, or the oldest one if none
-	is that old. With keep, all are spared, and with delete, none. A standby always keeps its snapshots.
+	Choose which scheduled snapshots a write may delete when it finds the disks full. If that frees too little, the
+	write fails. The default, keep-day, spares the newest snapshot that is at least a day old. If none is that old, it
+	spares the oldest. With keep, all are spared, and with delete, none. A standby always keeps its snapshots.
 
 *snapshot diff* _OLDER_ [_NEWER_] [*--path* _PATH_] [*--renames*] [*--json*]
 	List the paths that were added (A), changed (M) or removed (D). _NEWER_ defaults to the current tree.
 	With *--renames*, a removal and an addition of the same inode are one line (R), which also covers what has moved
-	with a directory. In JSON, such a change is renamed, and has the field from.
+	with a directory. JSON calls such a change "renamed", and has the old path in *from*.
 
 *snapshot diff* does not walk the whole tree. It takes longer the more changes the snapshots retain. The same is true
 of an incremental backup, and of *undelete* if it has an identity and no *--to*. *snapshot diff* reports a directory
@@ -63,16 +63,16 @@ as changed only for its owner, permissions or attributes, and warns of omitted v
 	directory that still exists gets only the entries that it lacks. A missing file or tree is restored whole or not at
 	all, and repeating the command completes an interrupted one. It exits with 1 if there was nothing to restore.
 
-	If a scheduled snapshot omits the files of a volume, the command restores the rest and exits with 7,
-	also with *--replace*. A volume that it creates without its files stays unfinished, so no service starts there. Both
-	also apply to an exclusive volume with *--no-snapshots*. When it copies through a mount, it exits with 7 for any
-	volume with that option.
+	A snapshot can lack the files of a volume. The command then restores the rest. It exits with 7 if the schedule
+	omitted the volume, also with *--replace*, or if the volume is exclusive and has *--no-snapshots*. If it creates
+	such a volume, it marks it *unfinished*, so that no service starts there. When it copies through a mount (see
+	below), any volume with *--no-snapshots* gives the code 7.
 
-	A file whose permissions were reduced after the snapshot returns with the reduced ones. An append-only directory
-	allows no rename, so the trees in it are built in place.
+	A file whose permissions were reduced after the snapshot returns with the reduced ones. In an append-only
+	directory, a tree becomes visible before it is complete.
 
-	The command refuses to restore into a directory that has passed to another user, and leaves out an entry that would become
-	visible to more users than in the snapshot. Its message explains each refusal, and how to restore elsewhere with *--to*.
+	The command refuses to restore into a directory that now has another owner. It leaves out an entry that more users
+	could see than in the snapshot. Its message explains each refusal, and how to restore elsewhere with *--to*.
 
 	The command reads the files that it restores, names those that have lost data, and then exits with 1. For a single file
 	without *--from*, it takes the newest readable version. *--no-verify* omits the reading.
@@ -102,8 +102,8 @@ direct method. Copying through a mount differs in these ways:
   gets no more rights than others have.
 - The schedule can delete the snapshot while the command runs.
 - If a directory above _PATH_ has since moved to another parent, give the former path and *--to*.
-- To restore a hard link, the command must find the file's other name. If that has been renamed, it is found only below
-  the directory that contained all of the file's names.
+- To restore a hard link, the command must find the file's other name. If that name has changed, the command
+  searches only the smallest tree that contained all of the file's names.
 
 These rules apply to *--replace*:
 
@@ -116,7 +116,7 @@ These rules apply to *--replace*:
 - A volume made with *--no-snapshots*, or one that the snapshot omits, stays as it is, and a path inside it is refused.
 - A hard link outside the tree keeps the present contents of a changed file.
 
-A confined identity can use *--replace* only with *--dry-run*.
+An identity that is confined to a volume can use *--replace* only with *--dry-run*.
 
 # EXAMPLES
 

@@ -14,8 +14,8 @@ quorumfs-standby - keep a copy at another site, and switch to it
 
 ## standby
 
-See STANDBY.md. Each of these commands can be repeated after an interruption. A standby keeps at most about 32 recent
-copies.
+See STANDBY.md. Each of these commands can be repeated after an interruption. Apart from its schedule, a standby
+keeps at most about 32 recently transferred snapshots.
 
 *standby sync*
 	Wait until the standby has the snapshot that is now the source's newest. On the source, wait for all standbys.
@@ -36,14 +36,13 @@ copies.
 	reach a standby, or if a service or another exclusive mount holds a volume.
 
 *standby promote* [*--force*]
-	Make a standby accept changes. Without *--force*, the command refuses unless the switch loses nothing and no other
-	standby can have taken over, and it says what is missing. After a forced promotion, new files get inode numbers
-	above 2^32.
+	Make a standby accept changes. Without *--force*, the command refuses if the switch could lose changes, or if
+	another standby may have taken over. After a forced promotion, new files get inode numbers above 2^32.
 
 	On a demoted cluster, the command undoes the demotion.
 
 *standby release*
-	Return the snapshots that a promotion has kept to their schedule, which deletes the outdated ones.
+	A promotion keeps the existing snapshots from expiring. This command lets the schedule delete them again.
 
 *standby follow* [_TOKEN_] [*--force*]
 	Make this cluster a standby of the one that made the token, or give a standby a new token. The cluster must be
@@ -71,10 +70,10 @@ copies.
 	Both clusters are degraded while the copied snapshot is older than this. The default is 1h.
 
 *--skip-damaged*, *--no-skip-damaged*
-	Choose what happens to a file of which the source cannot read some range. By default, the standby's snapshot has
+	Choose what happens if the source cannot read a part of a file. By default, the standby's snapshot has
 	the earlier version of that file, or lacks it, until the file is replaced or deleted. With *--skip-damaged*,
-	the file arrives with a hole of up to 1 MiB for each such range, and the previous snapshot is kept as a manual
-	one. A warning then stays until *standby verify --repair* finds no such hole.
+	the file arrives with a hole of up to 1 MiB for each such part. The previous snapshot is kept as a manual one. A
+	warning then stays until *standby verify --repair* finds no such hole.
 
 *--timeout* _TIME_
 	Give up after this time. By default a command gives up only if a cluster is out of reach for 30s.

@@ -59,8 +59,8 @@ A *NOTIFY* command that fails or takes more than two minutes runs again at the n
 
 *du* [_PATH_]
 	Show the space and the inodes of a directory and its sub-directories, largest first. _PATH_ is in a mount, in the
-	cluster or in a snapshot. The default is the root, or the directory of a sub-directory mount or confined
-	identity. A file with several names counts once. If a quota that applies there is at least half used, the
+	cluster or in a snapshot. The default is the root. If the mount or the identity is limited to one directory, it is
+	that directory. A file with several names counts once. If a quota that applies there is at least half used, the
 	command also shows on standard error what takes that quota's space.
 
 *--absolute*

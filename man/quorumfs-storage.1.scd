@@ -58,12 +58,13 @@ The changes apply to the running node of a machine that *init* or *join* has set
 	Repeating *on* keeps the values that you omit.
 
 *--all*, *--volumes*
-	Code all file data, or only that of the volumes with *--parity*. While parity is off and such a volume exists, one of
-	the two is required. *--volumes* also chooses the number of parity columns for the present voters.
+	Use parity for all file data, or only for the volumes with *--parity*. If such a volume exists, you must
+	give one of these options when you turn parity on. *--volumes* also chooses the number of parity columns for the
+	present voters.
 
 *--after* _TIME_
-	Code the data that is at least this old. At first it is 7d. Data begins to age only once the cluster has more
-	members than copies, or a volume with *--parity*.
+	Use parity for data that is at least this old. At first it is 7d. The age counts only from when the cluster has more
+	members than copies, or has a volume with *--parity*.
 
 *--columns* _K_
 	Use 2, 3 or 4 data columns, or fewer once the members are too few. At first it is *auto*, which gives the most space.
@@ -81,8 +82,8 @@ The changes apply to the running node of a machine that *init* or *join* has set
 ## scrub
 
 Makes every member verify its data on disk now and repair damage from the other members. If you interrupt the
-command, the members keep scrubbing. The exit code is 1 if damage remains or a member refuses, and otherwise 3 if a
-member does not answer.
+command, the members keep scrubbing. The exit code is 1 if damage remains or a member refuses. Otherwise it is 3 if
+a member does not answer.
 
 *--node* _ID_
 	Scrub only this member.

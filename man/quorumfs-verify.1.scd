@@ -21,7 +21,7 @@ shared directory on any filesystem, usually through different mounts. They must 
 mount with *-o strict*.
 
 The command works in a scratch subdirectory. A violation prints a counterexample and exits with 1. Mappings, listings
-and durability are not checked. You can kill nodes during a run, but a mount that gets fenced counts as a failure.
+and durability are not checked. You can kill nodes during a run, but a mount that loses its locks counts as a failure.
 
 *-t*, *--time* _TIME_, *-p*, *--processes* _N_, *--only* _LIST_
 	Set the duration, the processes for each directory, and the workloads; see *--help*.

@@ -14,13 +14,14 @@ quorumfs-volume - manage volumes and quotas
 
 ## volume
 
-See VOLUMES.md. All subcommands but *list* and *export* need the role admin. *--absolute* is as for *du*.
+See VOLUMES.md. A volume's *holder* is its only writer, such as an exclusive mount. A holder is *live* while it
+responds. All subcommands but *list* and *export* need the role admin. *--absolute* is as for *du*.
 
 *volume create*|*set* _PATH_ [*--size* _SIZE_] [*--files* _N_] [*--retained* _SIZE_] [*--no-user-quotas*|*--user-quotas*]
-	Make a directory a volume, or change its limits. 0 means no limit. With *--no-snapshots*, *create* keeps the contents
-	of a new or empty one out of snapshots. *--retained* limits the old data that snapshots keep of the volume, and *quota
-	list* shows that amount. With *--no-user-quotas*, the volume's files are charged to no user or group.
-	*--no-scheduled-snapshots* keeps the contents out of the cluster's future scheduled snapshots only, and
+	Make a directory a volume, or change its limits. 0 means no limit. *create --no-snapshots* keeps the contents out
+	of all snapshots, and needs a new or empty directory. *--retained* limits the old data that snapshots keep of the
+	volume, and *quota list* shows that amount. With *--no-user-quotas*, the volume's files are charged to no user or
+	group. *--no-scheduled-snapshots* keeps the contents out of the cluster's future scheduled snapshots only, and
 	*--scheduled-snapshots* ends that. Listing the volume in such a snapshot fails with ENODATA.
 
 *volume create*|*set* _PATH_ *--exclusive*, *volume set* _PATH_ *--shared*
@@ -29,11 +30,11 @@ See VOLUMES.md. All subcommands but *list* and *export* need the role admin. *--
 *volume create*|*set* _PATH_ *--writeback*, *volume set* _PATH_ *--no-writeback*
 	Choose whether every mount lets changes in the volume return before they are committed; see CACHING.md. A restore
 	gives the option only to a volume that it creates. *--no-writeback* returns when the mounts have committed their
-	changes. The changes of a mount that stays silent for 10 seconds arrive late or are rescued.
+	changes. It gives up on a mount that stays silent, whose changes are applied later or saved in lost+found.
 
 *volume create*|*set* _PATH_ [*--parity*] [*--no-standby*|*--standby*] [*--dry-run*]
-	Keep the volume's old files with parity, unless *parity off* has been run (see COPIES.md), or choose whether
-	standbys get them (see STANDBY.md). *--dry-run* only shows the effect on the space.
+	*--parity* stores the volume's old files with parity, unless *parity off* has been run; see COPIES.md.
+	*--no-standby* keeps its files off standbys; see STANDBY.md. *--dry-run* only shows the effect on the space.
 
 *volume list* [_PATH_] [*--json*]
 	Show the use and the limits of the volumes at or below _PATH_, and who holds each. JSON has *parity*, *standby*, *exclusive*,
@@ -45,12 +46,12 @@ See VOLUMES.md. All subcommands but *list* and *export* need the role admin. *--
 *volume delete* _PATH_ [*--recursive* [*--yes*] [*--force*] [*--no-undo*]]
 	Remove an empty volume that has no snapshots of its own. With *--recursive*, also delete its files and snapshots.
 	The command then asks on the terminal unless *--yes* is given. If no snapshot of the cluster has the files, *--yes*
-	also needs *--no-undo*, unless the volume has *--no-snapshots*. The command refuses a volume that has a live holder
-	or whose service has not been stopped, and without *--force* one that has locks.
+	also needs *--no-undo*. A volume with *--no-snapshots* is exempt from that. The command refuses a volume that has a
+	live holder, or whose service has not been stopped. A volume with locked files needs *--force*.
 
 *volume rollback* _PATH_ _NAME_ [*--dry-run*] [*--force*] [*--no-undo*] [*--no-verify*]
-	Return a volume to a snapshot, as *undelete --replace --from* _NAME_ does. A snapshot in which the volume was
-	unfinished, or had traded places with another, needs *--force*. See SNAPSHOTS.md.
+	Return a volume to a snapshot, as *undelete --replace --from* _NAME_ does. *--force* is needed if the volume was
+	unfinished in the snapshot, or has since swapped paths with another volume. See SNAPSHOTS.md.
 
 *volume clone* _PATH_ _TARGET_ [*--from* _NAME_] [*--size* _SIZE_] [*--files* _N_]
 	Make a volume that shares the data of another, as it is now or in a snapshot. The clone fails if its files exceed

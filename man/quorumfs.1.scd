@@ -66,8 +66,8 @@ these names the same directory:
 	shows only /home.
 
 In /mnt/quorumfs/staging, the name *db* could mean /db or /staging/db. *volume delete*, *volume rollback*,
-*restore --replace* and *snapshot delete* refuse it if /db exists. Other commands that take a directory refuse it if both
-exist.
+*restore --replace* and *snapshot delete* refuse that name if /db exists. Other commands that take a directory
+refuse it if both exist. Write /db or ./db instead.
 
 # COMMANDS
 
@@ -144,8 +144,8 @@ exist.
 	*lock --wait* did not get the lock in time.
 
 *7*
-	The command has finished, but its result is incomplete. Damaged files were left out, a volume is unfinished, or the
-	scheduled snapshot omits one. *backup --from-survivor* also exits with 7 if it has found other damage.
+	The command has finished, but its result is incomplete. Damaged files were left out, or a volume is unfinished or
+	missing from the snapshot. *backup --from-survivor* also exits with 7 if it has found other damage.
 
 # EXAMPLES
 
