@@ -249,7 +249,7 @@ void mount_unmount(struct mount *m)
     sigset_t all = signals_all_but_faults(), old;
     pthread_sigmask(SIG_SETMASK, &all, &old);
     pthread_t thread;
-    if (pthread_create(&thread, NULL, unmount, m) == 0) m->unmounter = memcpy(xmalloc(sizeof thread), &thread, sizeof thread);
+    if (pthread_create(&thread, NULL, unmount, m) == 0) m->unmounter = thread;
     pthread_sigmask(SIG_SETMASK, &old, NULL);
 }
 
@@ -274,8 +274,7 @@ void mount_free(struct mount *m)
     mount__locks_free(m);
     mount__owed_free(m);
     if (!m->dead) mount__place_unmount(m->point, m->device, true);
-    if (m->unmounter) pthread_join(*m->unmounter, NULL);
-    free(m->unmounter);
+    if (m->unmounter) pthread_join(m->unmounter, NULL);
     mount__notify_free(m);
     mount__checks_free(m);
     mount__short_reads_free(m);
