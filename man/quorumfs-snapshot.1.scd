@@ -45,7 +45,7 @@ quorumfs-snapshot - take snapshots, and restore files from them
 *snapshot schedule --when-full* keep-day|keep|delete
 	Choose which scheduled snapshots a write may delete when it finds the disks full. If that frees too little, the
 	write fails. The default, keep-day, spares the newest snapshot that is at least a day old. If none is that old, it
-	spares the oldest. With keep, all are spared, and with delete, none. A standby always keeps its snapshots.
+	spares the one that retains the most data. With keep, all are spared, and with delete, none. A standby always keeps its snapshots.
 
 *snapshot diff* _OLDER_ [_NEWER_] [*--path* _PATH_] [*--renames*] [*--json*]
 	List the paths that were added (A), changed (M) or removed (D). _NEWER_ defaults to the current tree.
