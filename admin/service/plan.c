@@ -79,9 +79,9 @@ bool plan_starts_at_boot(const struct service_plan *p, const char *unit, bool di
     LISTING(directories, UNIT_DIRECTORY);
     while (listing_next(&directories)) {
         const char *name = directories.name;
+        SCOPED_TEXT link = str_printf("%s/%s", name, unit);
         if ((!unit_is(name, ".target.wants") && !unit_is(name, ".target.requires")) || strstr(name, "quorumfs-volume@"))
             continue;
-        SCOPED_TEXT link = str_printf("%s/%s", name, unit);
         SCOPED_TEXT target = str_printf("%.*s", (int)(strrchr(name, '.') - name), name);
         if (unit_list_has(&p->units.all, target)) continue;
         is_enabled |= faccessat(directories.fd, link, F_OK, AT_SYMLINK_NOFOLLOW) == 0;
