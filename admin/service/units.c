@@ -221,6 +221,7 @@ enum units_news units_await(int *fd, const char *runtime, int ms)
 
 void units_remove_file(const char *path)
 {
-    SCOPED_TEXT parent = str_printf("%.*s", (int)(strrchr(path, '/') - path), path);
+    SCOPED_TEXT parent = str_printf("%s", path);
+    *strrchr(parent, '/') = '\0';
     if (unlink(path) == 0) rmdir(parent);
 }
