@@ -113,7 +113,7 @@ class Resume(JobCase):
                 self.mr("run", "--input=in", "--output=out", "--replace", *first)
                 self.mr("run", "--input=in", "--output=out", "--replace", "--dry-run", *first)
                 self.assertIn("is done", self.mr("run", "--resume=out"))
-                self.mr("run", "--output=out", *refused, *first, status=status)
+                self.mr("run", *refused, "--output=out", *first, status=status)
                 said = self.mr("run", "--resume=out", status=1)
                 if not list(Path().glob(".out.mr-*")):  # A chain removes the record before it plans its first job.
                     continue
