@@ -181,7 +181,7 @@ A bad row fails a job that uses columns, unless *--skip-bad* leaves it out.
 :  The row is bad; see *--fill-rows* and *--comment*.
 |  A separator after the last column
 :  It is ignored if every row has one.
-|  A last row with a number and a label such as Total, in CSV or below a header
+|  The last row with a number, if it has a label such as Total, in CSV or below a header
 :  The row is bad. To accept it, give that column the type text. It is also accepted if one of the 1,000 rows before it has the same label.
 |  A NUL, or a used cell that is not UTF-8 or not the number or time that the job needs
 :  The row is bad.

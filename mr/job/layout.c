@@ -215,7 +215,6 @@ static int accept_first_line(struct search *s, const char *path, struct buf *why
 {
     const struct format *f = s->format;
     bool finds = f->table.layout.finds_separator;
-    if (f->chain.exact_csv || f->chain.exact_lines) return 1;
     s->best->cells = count_cells(dialect_with(f, usual_separator(f)), s->best->text);
     search_below_title(s, usual_separator(f));
     for (const char *other = ",;\t"; finds && *other; other++)
@@ -260,6 +259,7 @@ int mr__layout_find(const struct format *f, const char *path, struct slice text,
         return 1;
     }
     *out = (struct layout){.separator = first.dialect.separator, .line = 1, .end = first.at};
+    if (f->chain.exact_csv || f->chain.exact_lines) return 1; /* The job before has written the header first. */
     if (names.exact == names.wanted && !starts_comment(&s, 0)) {
         *s.best = (struct reading){.layout = *out, .text = record};
         return accept_first_line(&s, path, why);

@@ -39,27 +39,26 @@ static struct slice bare(struct slice cell)
     return cell.n > 1 && cell.p[0] == '"' && cell.p[cell.n - 1] == '"' ? slice_sub(cell, 1, cell.n - 2) : cell;
 }
 
-/* Finds the first label of a row that also has a number. The caller frees its text. */
+static bool is_figure(struct slice cell) { return mr__looks_like_amount(bare(cell)) || mr__is_number(bare(cell)); }
+
+/* The caller frees the text of the row's first label. */
 static struct label find_label(const struct mr_rows *r, struct slice record)
 {
     SCOPED_BUF space = {0};
     struct label label = {0};
-    bool more = true, has_number = false;
-    for (uint32_t column = 1; more; column++) {
+    bool more = true;
+    for (uint32_t column = 1; more && !label.column; column++) {
         struct slice cell = text_trim(mr__fields_take(r->dialect, &record, &more, &space));
-        if (!label.column && is_label(bare(cell))) label = (struct label){column, mr__str(cell)};
-        cell = bare(cell);
-        has_number |= mr__looks_like_amount(cell) || mr__is_number(cell);
+        if (is_label(bare(cell))) label = (struct label){column, mr__str(cell)};
     }
-    if (!has_number) label.column = 0;
     return label;
 }
 
-/* Returns the last line that has several cells. One with fewer, such as a note on the source, has no figure. */
+/* Returns the last line that has several cells and a figure. The lines below it may be notes on the source. */
 static struct slice last_row(const struct mr_rows *r, struct slice rows)
 {
     uint8_t separator = r->dialect.separator;
-    SCOPED_BUF space = {0};
+    SCOPED_BUF space = {0}, squeezing = {0};
     for (unsigned notes = 0; rows.n && notes <= FOOTNOTES_MAX; notes++) {
         size_t end = rows.n;
         while (end && (rows.p[end - 1] <= ' ' || rows.p[end - 1] == separator || rows.p[end - 1] == '"')) end--;
@@ -69,9 +68,14 @@ static struct slice last_row(const struct mr_rows *r, struct slice rows)
         line.n = mr__find(line, '\n');
         line.n -= line.n && line.p[line.n - 1] == '\r';
         size_t cells = 0;
-        struct slice rest = line;
-        for (bool more = true; more;) cells += text_trim(mr__fields_take(r->dialect, &rest, &more, &space)).n > 0;
-        if (cells > 1) return line;
+        bool has_figure = false;
+        struct slice rest = squeezed(r, line, &squeezing);
+        for (bool more = true; more;) {
+            const struct slice cell = text_trim(mr__fields_take(r->dialect, &rest, &more, &space));
+            cells += cell.n > 0;
+            has_figure |= is_figure(cell);
+        }
+        if (cells > 1 && has_figure) return line;
     }
     return slice_of(rows.p, 0);
 }
@@ -133,13 +137,14 @@ bool mr__rows_holds_totals(struct mr_rows *r, struct slice record, bool may_filt
     struct label label = find_label(r, record);
     char *condition = str_printf("!=%s", label.text ? label.text : "");
     buf_clear(&r->problem);
-    buf_printf(&r->problem, "the last row seems to hold totals: '%s'; leave it out with ", text_show(record).text);
+    buf_printf(&r->problem, "the last row seems to hold totals: '%s'", text_show(record).text);
+    if (may_filter || !mr__summarizes(r->task->format)) buf_printf(&r->problem, "; leave it out with ");
     if (may_filter && label.column) {
         buf_printf(&r->problem, "--where ");
         mr__put_column_word(r->dialect, mr__rows_names(r), label.column, condition, &r->problem);
         buf_printf(&r->problem, " or ");
     }
-    buf_printf(&r->problem, "--skip-bad 1");
+    if (may_filter || !mr__summarizes(r->task->format)) buf_printf(&r->problem, "--skip-bad 1");
     if (label.column && (may_filter || r->width) && !mr__rules(r->task->format)->types_pairs) {
         buf_printf(&r->problem, "; if it is data, give --type ");
         mr__put_column_word(r->dialect, mr__rows_names(r), label.column, "=text", &r->problem);

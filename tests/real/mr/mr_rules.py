@@ -98,6 +98,20 @@ class Totals(Case):
         self.fails("shop\nOslo\n", job, "leave it out with --skip-bad 1")
         self.gives("shop\nOslo\n", job + "--skip-bad 1", "Oslo 2024 5")
 
+    def test_a_footer_does_not_hide_the_row(self):
+        for footer in "Exported,2024-05-01", "Source,ERP\nExported by,ann", "# page one, of one":
+            table = f"shop,n\nA,1\nB,2\nTotal,3\n{footer}\n"
+            self.fails(table, CSV + "--by shop", "hold totals")
+        table = "shop,n\nA,1\nB,2\nTotal,3\nExported,2024-05-01\n"
+        self.fails(table, CSV + "--compute sum:n --skip-bad 1", "skip-bad")
+        self.gives(table, CSV + "--compute sum:n --skip-bad 2", "3")
+
+    def test_the_other_table_of_a_summary(self):
+        write("other", "id,shop\n1,Shell\n2,Total\n")
+        job = CSV + "--with other --on id --by shop --compute sum:n "
+        self.fails("id,n\n1,5\n2,6\n", job, "'2,Total'; if it is data, give --type shop=text")
+        self.gives("id,n\n1,5\n2,6\n", job + "--type shop=text", "Shell 5|Total 6")
+
     def test_the_row_may_be_data(self):
         self.gives(TOTALS, CSV + "--by shop --type shop=text --then --compute sum:count", "3")
         self.gives("word,kind\nadd,verb\nsum,noun\n", CSV + "--columns word", "add|sum")
@@ -116,6 +130,12 @@ class Titles(Case):
             table = title + "id,town,amount\n1,Oslo,5\n2,Rome,6\n"
             self.fails(table, CSV + "--compute count", "give the columns by their names")
             self.gives(table, CSV + "--compute count:town", "2", warning="header on line")
+
+    def test_a_cell_is_no_header_for_a_key_by_position(self):
+        table = "k,v\na,1\nb,10\nc,2\n"
+        job = CSV + "--by k --compute sum:v --then --sort-key "
+        self.fails(table, job + "2:r", "expected field numbers such as 2,2nr")
+        self.gives(table, job + "2,2nr", "b 10|c 2|a 1")
 
     def test_ordinary_tables_are_counted(self):
         for table in "#id,n\n1,2\n3,4\n", "x,y\nNA,NA\n1,2\n", "a,b\nr1,1,2\nr2,3,4\n", "name\nAnn\nLee, Bo\n":
