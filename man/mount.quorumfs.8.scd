@@ -217,8 +217,8 @@ Calls that were in flight, including waits for a lock, fail with ECONNABORTED, a
 An interrupted change takes effect at most once, and before any later call.
 
 A database that had no call in flight carries on. The new process updates the pid file and keeps the file locks.
-Unlinked files stay open, unless they were opened with O\_PATH. In these cases, the mount loses its locks, and its
-open files return errors:
+Unlinked files stay open, unless they were opened with O\_PATH. The mount loses its locks, and its open files return
+errors, in the following cases:
 
 - Its session has expired.
 - It had more than about 70,000 locks.
@@ -235,10 +235,10 @@ until they are written again, even after further restarts.
 
 A script that has copied a file must not remove the original if the crash has lost the copy. The mount therefore
 restricts each *setsid*(2) session, such as a terminal or a service, that had unsent changes. Its programs get EIO
-when they remove, rename, truncate or overwrite a file, unless this mount has created it since the crash. They can
-still write through descriptors that were already open. The restriction ends for a process when its own *fsync* has
-failed. To end it for the whole session, run *sync* _MOUNTPOINT_ there, which fails once. Check your latest copies
-before you continue.
+when they remove, rename, truncate or overwrite a file. Files that this mount has created since the crash are
+exempt. Programs can still write through descriptors that were already open. The restriction ends for a process when its
+own *fsync* has failed. To end it for the whole session, run *sync* _MOUNTPOINT_ there, which fails once. Check your
+latest copies before you continue.
 
 A mount that was started with *-f* is not restarted. Mounting again at the same path replaces a dead or restarted mount.
 

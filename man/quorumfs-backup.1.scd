@@ -47,7 +47,7 @@ quorumfs-backup - write and load archives
 	If it cannot, it warns. In that case, make a full backup once the files are readable again.
 
 	*backup --verify* and *restore* also exit with 7 for such an archive. If an increment lacks a file, *restore*
-	keeps the version from the earlier archives, under the file's newer name.
+	keeps the version from the earlier archives. A file that was renamed gets its new name.
 
 *--stall-timeout* _TIME_
 	Fail if the output accepts nothing for this long. The default is 10m, and 0 means no limit.
@@ -58,8 +58,8 @@ quorumfs-backup - write and load archives
 *-q*, *--quiet*
 	Print only errors and warnings.
 
-A backup continues when the leader changes, but it can fail if the new leader has restarted or been rebuilt from a
-checkpoint since the backup began. The nodes release the space of a killed backup after 60 s.
+A backup normally continues when the leader changes. Without *--snapshot*, it can fail if the new leader has
+restarted, joined or been rebuilt since the backup began. The nodes release the space of a killed backup after 60 s.
 
 *backup* replaces a file that is not an archive only if that is confirmed on a terminal.
 

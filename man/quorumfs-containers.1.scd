@@ -49,7 +49,7 @@ The Helm chart runs these commands in its pods; see guides/helm.md.
 
 *pod purge* /_DIR_ [*--force*]
 	Empty that directory after a restore into it has failed. It refuses a volume that has no unfinished restore.
-	Only volumes record a failed restore. A directory that is in no volume and contains none therefore needs *--force*.
+	Only volumes record a failed restore. If the directory neither lies in a volume nor contains one, add *--force*.
 
 ## provisioner
 

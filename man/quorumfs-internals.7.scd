@@ -61,8 +61,8 @@ or scrub.
 
 ## Rebuilding a node
 
-A rebuild needs a quorum without the empty node. With two or four voters, half of them are enough. They must include
-the leader, which must not have changed since the data was lost.
+A rebuild needs a quorum without the empty node. With two or four voters, half of them are enough. That half must
+include the leader, and the leader must not have changed since the data was lost.
 
 If the new disk is too small, the node continues after you add space or delete files.
 
@@ -86,7 +86,7 @@ out" in SEMANTICS.md describes that.
 
 A mount also keeps a page whose write has timed out on a soft mount, or has failed because the session expired. After a
 timeout, other clients can still use the file. They see the older contents, and the bytes that they change replace the
-kept ones. A byte that they overwrite with its old value may not count as changed.
+kept ones. If they write the value that a byte already had, the kept byte may replace it.
 
 Other clients can list and rename a file with kept pages, and change its attributes. A closed SQLite or LMDB database
 still opens on another machine if only its -shm or lock file had kept pages.

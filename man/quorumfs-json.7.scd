@@ -133,7 +133,8 @@ writeback, writeback\_volumes, uptime\_ms, waiting\_requests, restarts, upgrades
 	requests, and how often the process was replaced.
 
 inotify, inotify\_events, inotify\_weakened, inotify\_missed, inotify\_gaps
-	Whether change events are on, and how many were replayed, inexact or missed since mounting.
+	Whether change events are on, how many were reported, reported inexactly or missed, and the number of gaps. These
+	count from the time of mounting.
 
 page\_cache\_reason
 	Present if reads use the kernel's page cache.

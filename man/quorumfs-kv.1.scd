@@ -81,8 +81,8 @@ else get KEY | put KEY VALUE | append KEY VALUE | delete KEY
 
 A transaction has at most 128 lines of each kind, and 4 MiB of keys and values.
 
-After a leader change, a reply can have QE\_GONE in place of a value that has since been overwritten. The transaction
-was still applied.
+After a leader change, a *get* step can return the error QE\_GONE if its value has since been overwritten. The
+transaction was still applied.
 
 # WATCHES
 

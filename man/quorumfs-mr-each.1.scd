@@ -132,9 +132,9 @@ With an empty list for *--files-from*, the job converts nothing, but *--delete* 
 - The input directory is on the same filesystem as before. If its disk is not mounted, the job keeps the results and
   warns. The warning ends when the disk returns, or when you move those results away.
 
-An input directory may be renamed, or reached through another mount. A copy of it, or a disk that replaces
-another, counts as the same input if it has most of the files with their sizes and mtimes. The job is refused if it
-would delete the results of an input directory that has no selected file at all.
+An input directory may be renamed, or reached through another mount. A copy of it also counts as the same input, if
+most files have kept their sizes and mtimes. So does a replacement disk. If an input directory has no selected file
+at all, the job refuses to run rather than delete its results.
 
 Suppose that you change *--input* to a copy of the directory, and the copy lacks a.jpg. What happens to the results of
 a.jpg depends on the copy:

@@ -300,8 +300,8 @@ Conditions, periods, *min*, *max* and the sort option t read these times without
 :  It is the zone. The default is UTC.
 |  1717143300, also with 3, 6 or 9 more digits
 :  It is the seconds, milliseconds, microseconds or nanoseconds since 1970, for the years 1973 to 2286.
-|  Two numbers
-:  They are compared as plain numbers. Only the sort option t converts them.
+|  Two numbers that are compared with each other
+:  They are compared as plain numbers. Only the sort option t reads them as times.
 |  Other text or numbers, or a date where a time of day is needed
 :  The row is bad.
 |  2024053108, or a zone such as CST, +2 or -10
@@ -314,8 +314,8 @@ field. In other tables, give the range of columns, as in *--sort-key day,time:t*
 
 ## Sort keys
 
-With the mappers sort and identity, *--sort-key* takes _NAME_[,_NAME_][:_OPTS_]. If a column is named 2, then 2:r
-sorts that column in reverse, and 2,2 selects the second column.
+With the mappers sort and identity, *--sort-key* takes _NAME_[,_NAME_][:_OPTS_]. A column can have a number as its
+name, such as 2. The key 2:r then means that column, and 2,2 means the second column.
 
 Without options or with r alone, a column sorts by its *--type*. Without a type, the cells of a named column or
 of a field of JSON Lines decide the order:
@@ -362,9 +362,9 @@ with *--skip-bad*:
 :[ *Result*
 |  2,5 or 1,234.5
 :  It has one meaning, and is read.
-|  1,234, and 1.234 in a column with a decimal comma
+|  1,234 anywhere, or 1.234 in a column with a decimal comma
 :  It is ambiguous.
-|  1.234 in a file with semicolons, or if the job reads a decimal comma anywhere
+|  1.234, if the file has semicolons or the job has read a decimal comma
 :  It is ambiguous, unless its column has a number such as 2.5.
 |  5% or $5
 :  It is 5. The job fails if the numbers that it uses from one column differ in such a sign.
@@ -381,8 +381,8 @@ cells and the header of the input. The lines of other programs are divided at TA
 TABs if it has one, and is otherwise a row of CSV.
 
 A cell that starts with =, +, - or @ and is no number gets an apostrophe in front, so that a spreadsheet shows it as
-text. In a chain, only the final result has these apostrophes. If the last job is a shell command, its input has
-them too.
+text. In a chain, only the last job that writes CSV adds them. A shell command after that job reads them as a part
+of its input. None are added if a later built-in job converts the rows to another format.
 
 ## The account of rows
 

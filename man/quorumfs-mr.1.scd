@@ -103,7 +103,7 @@ earlier output. A warning reports an assumption, or trouble that the job has ove
 
 *--resume* _JOB_
 	Continue a job whose coordinator has stopped. Resuming a finished job fails if its output is gone. It also fails if
-	you name the job by an output that a later job uses.
+	_JOB_ is an output path, and another job with that output has started since.
 
 *--standby*
 	With *--resume*, wait and take over when the coordinator stops.
@@ -161,8 +161,9 @@ earlier output. A warning reports an assumption, or trouble that the job has ove
 	again when its worker is slow or lost.
 
 *--backup-attempts*
-	A job normally starts a second attempt beside a slow one, except for a sole reducer or in a job without reducers.
-	This option removes those exceptions. Use it only if the command writes nowhere but to stdout, TMPDIR and {out}.
+	A job normally starts a second attempt beside a slow one. It does not do so for a command that is the sole reducer,
+	or for the commands of a job without reducers. This option removes those exceptions. Use it only if the command
+	writes nowhere but to stdout, TMPDIR and {out}.
 
 *--task-timeout* _SECONDS_
 	Restart a task that makes no progress for this long. The default is 300.
@@ -366,7 +367,7 @@ only if it fails repeatedly, and on two hosts if the job has them.
 
 A dangling link or a special file can be skipped too, and counts as one record. With *--input-format files*, a file
 that changes or hangs its command is skipped too. Any other hang fails the job, and so does a failure of a reducer.
-The job also fails if skipping would leave no row with a value.
+The job also fails if all rows that have a value are bad.
 
 *skipped\_records* counts the skipped records, and \_skipped in the output lists the file, offset, length and
 reason, up to 1 MiB for each task.
@@ -447,8 +448,8 @@ After an upgrade, a resumed job may run its tasks again. If *--resume* refuses a
 start it again.
 
 If two running jobs have the same output, only the first to finish succeeds. If several jobs with one output have
-stopped, only the one that has come furthest can be resumed. Its work is deleted when another of them succeeds, when
-its input changes, or when space is short.
+stopped, only the one that has come furthest can be resumed. Its work is deleted when any other job with that output
+succeeds, when its input changes, or when space is short.
 
 A task makes progress while it reads, writes or reports counters. A job fails when a task has failed
 *--attempts* times. Losing a worker has a separate limit, which is ten times as high. A retry prefers another

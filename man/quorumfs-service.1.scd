@@ -55,7 +55,7 @@ A service is a set of systemd units that run on whichever machine has their volu
 	Write the description anew from this machine. The units and mount points that you give replace the former ones.
 
 *service remove* _NAME_
-	Undo *add* on this machine. If it runs the service, that moves away. The volume stays, and the units stay disabled.
+	Undo *add* on this machine. If the service runs here, it moves away. The volume stays, and the units stay disabled.
 
 *service list* [*--json*]
 	Show the state and the description of each service, and the state of its machines. *quorumfs-json*(7) describes the

@@ -61,18 +61,20 @@ as changed only for its owner, permissions or attributes, and warns of omitted v
 *undelete* [*--from* _NAME_] [*--to* _PATH_] [*--files-only*] [*--no-verify*] [*--timeout* _TIME_] _PATH_...
 	Restore each file or tree from the newest snapshot that has it, or from _NAME_. The command never overwrites: a
 	directory that still exists gets only the entries that it lacks. A missing file or tree is restored whole or not at
-	all, and repeating the command completes an interrupted one. It exits with 1 if there was nothing to restore.
+	all, and repeating the command completes an interrupted one. It exits with 1 if nothing was missing, and with 4 if
+	no snapshot has the path.
 
-	A snapshot can lack the files of a volume. The command then restores the rest. It exits with 7 if the schedule
-	omitted the volume, also with *--replace*, or if the volume is exclusive and has *--no-snapshots*. If it creates
-	such a volume, it marks it *unfinished*, so that no service starts there. When it copies through a mount (see
-	below), any volume with *--no-snapshots* gives the code 7.
+	A snapshot can lack the files of a volume. The command then restores the rest. If the schedule omitted the volume,
+	it exits with 7, even with *--replace*. The same holds for an exclusive volume that has *--no-snapshots*. If it
+	creates such a volume, it marks it *unfinished*, so that no service starts there. When it copies through a mount
+	(see below), any volume with *--no-snapshots* gives the code 7.
 
 	A file whose permissions were reduced after the snapshot returns with the reduced ones. In an append-only
 	directory, a tree becomes visible before it is complete.
 
-	The command refuses to restore into a directory that now has another owner. It leaves out an entry that more users
-	could see than in the snapshot. Its message explains each refusal, and how to restore elsewhere with *--to*.
+	The command refuses to restore into a directory that now has another owner. It leaves out an entry if restoring it
+	would show it to more users than the snapshot does. Its message explains each refusal, and how to restore elsewhere
+	with *--to*.
 
 	The command reads the files that it restores, names those that have lost data, and then exits with 1. For a single file
 	without *--from*, it takes the newest readable version. *--no-verify* omits the reading.

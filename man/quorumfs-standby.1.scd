@@ -14,8 +14,8 @@ quorumfs-standby - keep a copy at another site, and switch to it
 
 ## standby
 
-See STANDBY.md. Each of these commands can be repeated after an interruption. Apart from its schedule, a standby
-keeps at most about 32 recently transferred snapshots.
+See STANDBY.md. Each of these commands can be repeated after an interruption. A standby keeps about 32 transferred
+snapshots at most, in addition to those of its own schedule.
 
 *standby sync*
 	Wait until the standby has the snapshot that is now the source's newest. On the source, wait for all standbys.

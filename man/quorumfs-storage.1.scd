@@ -63,8 +63,8 @@ The changes apply to the running node of a machine that *init* or *join* has set
 	present voters.
 
 *--after* _TIME_
-	Use parity for data that is at least this old. At first it is 7d. The age counts only from when the cluster has more
-	members than copies, or has a volume with *--parity*.
+	Use parity for data that is at least this old. At first it is 7d. Data begins to age only when parity becomes
+	possible. That needs more members than copies, or a volume with *--parity*.
 
 *--columns* _K_
 	Use 2, 3 or 4 data columns, or fewer once the members are too few. At first it is *auto*, which gives the most space.
