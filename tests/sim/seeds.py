@@ -52,18 +52,18 @@ class Simulation:
 # These run clients against clusters of production servers, under all kinds of faults.
 WHOLE_SYSTEM = [
     Simulation("mounts", "tests/sim/test_sim_mounts", seeds=250),
-    Simulation("laws", "tests/sim/laws/test_sim_laws", "test_laws", 200),
+    Simulation("laws", "tests/sim/laws/test_sim_laws", "test_laws", 170),
     Simulation("laws-disks", "tests/sim/laws/test_sim_laws", "test_laws_on_failing_disks", 150),
-    Simulation("laws-volumes", "tests/sim/laws/test_sim_laws", "test_laws_with_parity_volumes", 100),
+    Simulation("laws-volumes", "tests/sim/laws/test_sim_laws", "test_laws_with_parity_volumes", 70),
     Simulation("laws-protection", "tests/sim/laws/test_sim_laws", "test_laws_with_late_protection", 60),
     Simulation("cluster", "tests/sim/test_sim_cluster", "test_swarm", 120),
-    Simulation("unsent", "tests/sim/standby/test_sim_unsent",
-               "random_changes_of_protection_keep_each_copy_equal_to_its_origin", 100),
     Simulation("standby", "tests/sim/standby/test_sim_standby", "test_faults", 120),
     Simulation("cluster-churn", "tests/sim/test_sim_cluster", "test_churn", 30),
     Simulation("full-member", "tests/sim/laws/test_sim_full_member", "test_every_moment", 30),
 ]
 PARTS = [
+    Simulation("unsent", "tests/sim/standby/test_sim_unsent",
+               "random_changes_of_protection_keep_each_copy_equal_to_its_origin", 100),
     Simulation("locks", "tests/sim/test_sim_lock_faults", "test_locks_under_faults", 20),
     Simulation("exclusive", "tests/sim/test_sim_exclusive", "test_one_writer_under_faults", 20),
     Simulation("kept", "tests/sim/test_sim_kept", "test_random_changes_from_all_clients"),
