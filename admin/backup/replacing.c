@@ -35,17 +35,17 @@ static void note_first_path(struct backup__replacing *r, const struct backup__me
 
 /* ---- whether it is whole ---- */
 
+/* This gap ends with any member below the top. */
+static const char no_members[] = "lacks the files of a volume with --no-snapshots, or is a pipe that cannot show them "
+                                 "in time; use a file that was made without --snapshot";
+
 /* Before 0.15.0, a backup from a snapshot could have an empty volume with --no-snapshots as its top. Only the absence
  * of other members distinguishes that from a backup of the current tree. */
 static void note_top(struct backup__replacing *r, const struct backup__reader *reader)
 {
     const struct backup__member *top = &reader->member;
     r->gap = NULL;
-    r->needs_members =
-        backup__member_is_excluded(top) && !backup__member_has_xattr(top, ORIGIN_XATTR) && !reader->unfinished;
-    if (r->needs_members)
-        r->gap = "lacks the files of a volume with --no-snapshots, or is a pipe that cannot show them in time; use a "
-                 "file that was made without --snapshot";
+    if (backup__member_is_excluded(top) && !backup__member_has_xattr(top, ORIGIN_XATTR)) r->gap = no_members;
     if (reader->unfinished)
         r->gap = "was made while the volume was unfinished, and may lack files; use another one, or restore it into a "
                  "new directory";
@@ -59,7 +59,7 @@ void backup__replacing_admit(struct backup__replacing *r, const struct backup__r
     if (is_backup && is_top && !reader->repeated) note_top(r, reader);
     if (is_top && reader->omitted)
         r->gap = "lacks the files of the volume; it is from a scheduled snapshot that omits them";
-    if (!is_top && r->needs_members) r->gap = NULL;
+    if (!is_top && r->gap == no_members) r->gap = NULL;
     if (reader->partial)
         backup_fail(r->job, -ENODATA,
                     "the archive is an increment of GNU tar, and lacks files that it lists; extract the full archive "

@@ -12,7 +12,6 @@ struct backup__replacing {
     struct fs_attr root;
 
     const char *gap;    /* why the latest archive lacks files, or NULL */
-    bool needs_members; /* The gap ends with any member below the top. */
     struct buf wrapper; /* a directory with the volume's name that has all members so far; the caller frees it */
 };
 
