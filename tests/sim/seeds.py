@@ -52,8 +52,8 @@ class Simulation:
 # These run clients against clusters of production servers, under all kinds of faults.
 WHOLE_SYSTEM = [
     Simulation("mounts", "tests/sim/test_sim_mounts", seeds=250),
-    Simulation("laws", "tests/sim/laws/test_sim_laws", "test_laws", 170),
-    Simulation("laws-disks", "tests/sim/laws/test_sim_laws", "test_laws_on_failing_disks", 150),
+    Simulation("laws", "tests/sim/laws/test_sim_laws", "test_laws", 200),
+    Simulation("laws-disks", "tests/sim/laws/test_sim_laws", "test_laws_on_failing_disks", 120),
     Simulation("laws-volumes", "tests/sim/laws/test_sim_laws", "test_laws_with_parity_volumes", 70),
     Simulation("laws-protection", "tests/sim/laws/test_sim_laws", "test_laws_with_late_protection", 60),
     Simulation("cluster", "tests/sim/test_sim_cluster", "test_swarm", 120),
