@@ -63,8 +63,11 @@ class History(Tree):
         self.assertEqual(self.rises("a big 45\n"), 1)
 
     def test_a_new_row_gains_nothing(self):
-        rows = ["a renamed 40\n", "a renamed 41\n", "a (cycle) 4\n", "b big 26\n"]
+        rows = ["a renamed 40\n", "a renamed 41\n", "a (cycle) 4\n", "a big 40\nb big 26\n"]
         self.assertEqual([self.rises(row) for row in rows], [0, 1, 1, 1])
+
+    def test_a_struct_may_move(self):
+        self.assertEqual([self.rises("b big 40\n"), self.rises("b big 41\n")], [0, 1])
 
     def test_a_folder_may_move(self):
         Path(self.top, "a").rename(Path(self.top, "b"))
