@@ -85,7 +85,7 @@ for format in gnu oldgnu posix; do
     rm -f state tree/sub/new
     echo N >tree/sub/Name
     touch -d yesterday tree/sub/Name
-    sleep 0.05
+    sleep 0.05 # GNU tar compares the ctime with its start, and the clock of files is coarse.
     tar -C tree -H $format -g state -cf full.tar .
     echo new >tree/sub/new
     tar -C tree -H $format -g state -czf increment.tgz .
