@@ -72,7 +72,7 @@ def git(top: str, *arguments: str) -> str:
 
 
 def rises(top: str) -> Iterator[str]:
-    """Reports each record that is higher than in a commit that this clone has. A moved struct or folder keeps its records."""
+    """Reports each record that is higher than in a commit of this clone. A moved struct or folder keeps its own."""
     text = Path(top, LIMITS).read_text()
     if COUNTING not in text:
         yield f'{LIMITS}: its comment must keep the words "{COUNTING}"'

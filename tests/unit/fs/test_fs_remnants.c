@@ -105,8 +105,7 @@ static void expect_whole_ranges(const struct world *w, const struct world *plain
         const struct range *r = (const struct range *)before->p + i;
         const uint8_t *live = plain->log[r->index].live + r->off;
         if (memchr(live, 1, r->len)) buf_append(&expected, r, sizeof *r);
-        assert_int_equal(fs_is_referenced(&w->fs, (struct fs_loc){r->index, r->off}, r->len),
-                         !memchr(live, 0, r->len));
+        assert_int_equal(fs_is_referenced(&w->fs, (struct fs_loc){r->index, r->off}, r->len), !memchr(live, 0, r->len));
     }
     fs_all_ranges(&w->fs, collect, &found);
     assert_true(slice_eq(buf_slice(&found), buf_slice(&expected)));
