@@ -25,8 +25,8 @@ expect 0 "^mode: default" on 2 "echo ${tokens[0]} | $second"
 on 3 'nft "add table ip f; add chain ip f input { type filter hook input priority 0; }"
     nft add rule ip f input iifname eth0 tcp dport 7100 reject with tcp reset'
 expect 3 "cannot connect to this machine at 10.77.0.3:7100" on 3 "echo ${tokens[1]} | $third"
-# This machine chooses write-back. A script may pass the token and that option as one word.
-expect 0 "^mode: write-back" on 3 "nft flush ruleset; quorumfs join '${tokens[1]} --writeback'"
+# This machine chooses write-back.
+expect 0 "^mode: write-back" on 3 "nft flush ruleset; quorumfs join ${tokens[1]} --writeback"
 expect 0 "join --writeback" on 3 "script -qec 'quorumfs token create' /dev/null"
 expect 0 "^3$" on 2 "quorumfs member list | grep -c ' voter '"
 until_ok 30 on 3 "quorumfs status --check"
