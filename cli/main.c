@@ -3,6 +3,7 @@
 #include "base/format.h"
 #include "base/version.h"
 #include "cli/help_text.h"
+#include "cli/mr/mr_pipes.h"
 #include "cli/options.h"
 #include "util/caller.h"
 #include "util/interrupt.h"
@@ -133,8 +134,7 @@ static int run_help(char **words)
 static void keep_standard_descriptors(void)
 {
     int fd;
-    do fd = open("/dev/null", O_RDWR);
-    while (fd >= 0 && fd <= 2);
+    while ((fd = open("/dev/null", O_RDWR)) >= 0 && fd <= 2) mr_pipes_note_closed(fd);
     if (fd > 2) close(fd);
 }
 

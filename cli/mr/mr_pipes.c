@@ -13,6 +13,10 @@
 #include "cli/cli.h"
 #include "util/file.h"
 
+static bool was_closed[STDERR_FILENO + 1];
+
+void mr_pipes_note_closed(int fd) { was_closed[fd] = true; }
+
 static bool is_dash(const char *name) { return name && strcmp(name, "-") == 0; }
 
 /* Returns 0 or a negative errno. */
@@ -36,6 +40,17 @@ static int check_use(const struct mr_options *o, const struct mr_settings *s, si
     if (access("-", F_OK) == 0)
         return usage_error("mr", "- means stdin or stdout, but this directory has that name too; write ./- for it");
     return 0;
+}
+
+static int check_streams(const struct mr_settings *s, size_t n, bool reads, bool prints)
+{
+    for (size_t i = 0; i < n; i++)
+        for (size_t k = 0; k < s[i].join.with_n; k++)
+            if (is_dash(s[i].join.with[k]) && access("-", F_OK) < 0)
+                return usage_error("mr", "--with cannot read stdin; save that table in a file, and give its name");
+    if (was_closed[STDIN_FILENO] && (reads || is_dash(s->selection.files_from)))
+        return fail(EXIT_FAILED, "cannot read stdin, because it is closed");
+    return was_closed[STDOUT_FILENO] && prints ? fail(EXIT_FAILED, "cannot write to stdout, because it is closed") : 0;
 }
 
 /* It outlives a job that is killed or ends by a signal, and waits for the workers that this process has forked. */
@@ -98,8 +113,9 @@ int mr_pipes_open(struct mr_pipes *p, struct mr_options *o, struct mr_settings *
     size_t dashes = 0;
     bool prints = is_dash(o->output), is_dry = false;
     for (size_t i = 0; i < o->inputs_n; i++) dashes += is_dash(o->inputs[i]);
-    if (!dashes && !prints) return 0;
-    int code = check_use(o, s, dashes, prints);
+    int code = check_streams(s, n, dashes, prints);
+    if (code || (!dashes && !prints)) return code;
+    code = check_use(o, s, dashes, prints);
     if (code == 0) code = make_directory(p, o, is_shared);
     if (code == 0 && dashes) code = store_input(p, o);
     if (code) return code;

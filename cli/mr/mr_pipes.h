@@ -16,6 +16,8 @@ struct mr_pipes {
     pid_t janitor;
 };
 
+/* Records that the caller has closed a standard descriptor, for which /dev/null now stands in. */
+void mr_pipes_note_closed(int fd);
 /* Reads stdin to its end, and changes the options of the `n` jobs. `is_shared` says that other machines need the
  * files. Returns 0 or an exit code. */
 int mr_pipes_open(struct mr_pipes *p, struct mr_options *o, struct mr_settings *s, size_t n, bool is_shared);

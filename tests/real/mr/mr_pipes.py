@@ -87,6 +87,22 @@ class Pipes(JobCase):
         self.assertIn("cannot write the result to stdout", Path("said").read_text())
         self.assertEqual(files(), ["in", "said", "tmp"])
 
+    def test_a_closed_stream_is_not_an_empty_one(self):
+        write("in", "a\n")
+        self.job("--app=sort")
+        for job in ("--input in --output - >&-", "--input - --output out --replace <&-",
+                    "--files-from - --output new <&-"):
+            done = subprocess.run(f"{QFS} mr run --app sort {job}", shell=True, stderr=subprocess.PIPE, text=True)
+            self.assertEqual((done.returncode, "it is closed" in done.stderr), (1, True), done.stderr)
+        self.assertEqual(parts(), b"a\n")
+        subprocess.run(f"{QFS} mr run --app sort --input in --output new <&- >&- 2>&-", shell=True, check=True)
+
+    def test_the_other_table_needs_a_file(self):
+        write("in", TABLE)
+        for before in (), ("--where=v>0", "--then"):
+            self.pipe(TABLE, "--input=in", "--output=-", *CSV, *before, "--app=join", "--with", "-", "--on=1", status=2)
+            self.assertIn("--with cannot read stdin", self.said)
+
     def test_skipped_records_go_to_stderr(self):
         self.assertEqual(self.pipe(b"a\t1\nb\tx\n", *BOTH, "--compute=sum:2", "--skip-bad=1"), b"1\n")
         self.assertRegex(self.said, r"stdin\t4\t4\t")
@@ -112,6 +128,8 @@ class Resume(JobCase):
                                     (("--input=in", "--replace", "--no-such-option"), 2)):
                 self.mr("run", "--input=in", "--output=out", "--replace", *first)
                 self.mr("run", "--input=in", "--output=out", "--replace", "--dry-run", *first)
+                self.mr("run", "--input=in", "--output", "out", "--replace", "--dry", *first)
+                self.mr("each", "--dry-run", "--input=in", "--output=other", "--", "echo", "{}", "--output=out")
                 self.assertIn("is done", self.mr("run", "--resume=out"))
                 self.mr("run", *refused, "--output=out", *first, status=status)
                 said = self.mr("run", "--resume=out", status=1)
