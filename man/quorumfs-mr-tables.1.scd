@@ -206,8 +206,8 @@ year, append the year, as in %b %d@2024.
 A cell must follow the format exactly, apart from letter case, spaces and leading zeros. For example, %d.%m.%Y accepts
 1.2.2024 but not 1.2.24. A leading zero may be omitted only if separators delimit the number.
 
-A _ZONE_ is a name from /usr/share/zoneinfo, which each host must have. It also applies to the value of a condition. A row
-is bad if its time falls into the hour that is skipped in spring. A time in the repeated hour of autumn is ambiguous, and
+A _ZONE_ is a name from /usr/share/zoneinfo, which each host must have. The value of a condition then needs the
+format of the cells, or an offset such as Z. A row is bad if its time falls into the hour that is skipped in spring. A time in the repeated hour of autumn is ambiguous, and
 fails the job if that may change the result. To choose one of the two times, add @earlier or @later after the zone.
 
 A key is printed in one spelling. For example, 5.0 and 5e0 become 5, and the format %m/%d/%Y prints 1/2/2024 as

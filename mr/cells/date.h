@@ -19,6 +19,7 @@ struct mr_time {
     struct slice next;      /* the field after its time of day, if that is a number */
     uint16_t repeats_after; /* The clocks of its zone show it again after so many minutes; 0: they do not. */
     uint8_t unit;           /* 1 to 4 for seconds to nanoseconds since 1970, 5 for 20240531081500, and otherwise 0 */
+    uint8_t shortened;      /* With a format, a bit for each of its month, day and hour that lacks a leading zero. */
     bool has_offset;        /* It is a count, or names its zone. */
     bool is_shifted;        /* It was written in another zone. */
     bool is_date;           /* It has no time of day. */

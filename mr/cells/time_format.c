@@ -1,11 +1,10 @@
 /* time_format.c - see time_format.h. strptime(3) accepts February 31, ignores weekdays, lets a number lack digits
- * anywhere, and is too slow for each row. */
+ * anywhere, and is too slow for each row, as is strftime(3). */
 #include "mr/cells/time_format.h"
 
 #include <ctype.h>
 #include <stdlib.h>
 #include <strings.h>
-#include <time.h>
 
 #include "mr/util.h"
 
@@ -17,13 +16,19 @@ enum part { YEAR, MONTH, DAY, HOUR, MINUTE, SECOND, SHORT_YEAR, CENTURY, YEAR_DA
 enum { PARTS = OFFSET + 1, FRACTION, SPACE, LITERAL };
 #define HAS(part) (1U << (part))
 
-struct step {
+struct conversion {
     uint8_t part, letter; /* The letter of a conversion, or the byte that a literal or a fraction starts with. */
     uint8_t digits;       /* 0: it is no number */
     uint16_t least, most;
 };
 
-static const struct step conversions[] = {
+struct step {
+    struct conversion is;
+    uint8_t width, pad, letter_case; /* for printing; `pad` may be '-' for none, and the case '^' or '#' */
+    uint8_t shortens;                /* its bit in `shortened` of struct mr_time, or 0 */
+};
+
+static const struct conversion conversions[] = {
     {YEAR, 'Y', 4, 0, 9999},     {MONTH, 'm', 2, 1, 12},     {DAY, 'd', 2, 1, 31},       {DAY, 'e', 2, 1, 31},
     {HOUR, 'H', 2, 0, 23},       {HOUR, 'k', 2, 0, 23},      {MINUTE, 'M', 2, 0, 59},    {SECOND, 'S', 2, 0, 60},
     {SHORT_YEAR, 'y', 2, 0, 99}, {CENTURY, 'C', 2, 0, 99},   {YEAR_DAY, 'j', 3, 1, 366}, {WEEKDAY, 'u', 1, 1, 7},
@@ -33,10 +38,9 @@ static const struct step conversions[] = {
 
 struct mr_time_format {
     struct buf steps;
-    struct buf head, tail; /* for strftime(3), each with a NUL: what precedes and follows the fraction */
-    uint8_t mark;          /* of the fraction; 0: there is none */
-    unsigned parts;        /* HAS() of each */
-    int year;              /* after the @; 0: none */
+    uint8_t shortened; /* the bits that its steps have so far */
+    unsigned parts;    /* HAS() of each */
+    int year;          /* after the @; 0: none */
     struct mr_zone *zone;
     enum { EITHER, EARLIER, LATER } repeated;
     bool has_only_digits;  /* It prints each conversion with all its digits. */
@@ -55,37 +59,51 @@ static const char *expansion_of(uint8_t letter)
     return NULL;
 }
 
-static void add_step(struct mr_time_format *f, struct step step, struct slice printed)
+static void add_step(struct mr_time_format *f, struct step step)
 {
     buf_append(&f->steps, &step, sizeof step);
-    put_bytes(f->mark ? &f->tail : &f->head, printed);
-    f->parts |= HAS(step.part);
+    f->parts |= HAS(step.is.part);
 }
 
-/* Returns the letter of a conversion that cannot be read, or 0. strftime(3) would print the year 0001 as 1. */
+/* The flags are those of strftime(3), but a year always has four digits. */
+static void add_conversion(struct mr_time_format *f, struct step step, const char *flags)
+{
+    step.pad = !step.is.digits || strchr("ekl", step.is.letter) ? ' ' : '0';
+    step.width = step.is.digits;
+    f->has_only_digits &= step.pad == '0' && *flags == (char)step.is.letter;
+    for (; step.is.part != YEAR && strchr("_-0^#", *flags); flags++)
+        *(*flags == '^' || *flags == '#' ? &step.letter_case : &step.pad) = *flags == '_' ? ' ' : (uint8_t)*flags;
+    uint64_t width = step.is.part == YEAR ? 0 : min_u64(strtoul(flags, NULL, 10), UINT8_MAX);
+    if (step.pad == '-') step.width = 0;
+    step.width = (uint8_t)max_u64(step.width, width);
+    if (HAS(step.is.part) & (HAS(MONTH) | HAS(DAY) | HAS(HOUR) | HAS(HALF_HOUR)) && step.pad == '0')
+        f->shortened |= step.shortens = MR_SPELLINGS / 2 >> __builtin_popcount(f->shortened);
+    add_step(f, step);
+}
+
+/* Returns the letter of a conversion that cannot be read, or 0. */
 static uint8_t add_steps(struct mr_time_format *f, const char *text)
 {
     for (const char *end; *text; text = end) {
         end = text + 1;
-        if (!f->mark && strchr(".,:", *text) && strncmp(end, "%f", 2) == 0) {
-            add_step(f, (struct step){.part = FRACTION, .letter = f->mark = (uint8_t)*text}, slice_str(""));
+        if (!(f->parts & HAS(FRACTION)) && strchr(".,:", *text) && strncmp(end, "%f", 2) == 0) {
+            add_step(f, (struct step){.is.part = FRACTION, .is.letter = (uint8_t)*text});
             end += strlen("%f");
             continue;
         }
         if (*text != '%') {
-            struct step step = {.part = isspace((uint8_t)*text) ? SPACE : LITERAL, .letter = (uint8_t)*text};
-            add_step(f, step, slice_of(text, 1));
+            add_step(f,
+                     (struct step){.is.part = isspace((uint8_t)*text) ? SPACE : LITERAL, .is.letter = (uint8_t)*text});
             continue;
         }
         end += strspn(end, FLAGS);
         uint8_t letter = (uint8_t)*end++;
-        const struct step *step = conversions, *last = conversions + sizeof conversions / sizeof *conversions;
-        while (step < last && step->letter != letter) step++;
+        const struct conversion *known = conversions, *last = conversions + sizeof conversions / sizeof *conversions;
+        while (known < last && known->letter != letter) known++;
         if (expansion_of(letter)) add_steps(f, expansion_of(letter));
         if (expansion_of(letter)) continue;
-        if (step == last) return letter ? letter : '%';
-        f->has_only_digits &= step->digits && end == text + 2 && !strchr("ekl", letter);
-        add_step(f, *step, letter == 'Y' ? slice_str("%04Y") : slice_of(text, (size_t)(end - text)));
+        if (known == last) return letter ? letter : '%';
+        add_conversion(f, (struct step){.is = *known}, text + 1);
     }
     return 0;
 }
@@ -117,14 +135,14 @@ static void lay_out(struct mr_time_format *f)
     unsigned seen = 0;
     bool suits = f->has_only_digits && f->parts & HAS(YEAR);
     for (const struct step *s = (const struct step *)f->steps.p; suits && (uint8_t *)s < f->steps.p + f->steps.n; s++) {
-        if (s->part <= SECOND) {
-            suits = !(seen & HAS(s->part));
-            seen |= HAS(s->part);
-            f->at[s->part] = f->layout.n;
-            memset(buf_extend(&f->layout, s->digits), '#', s->digits);
+        if (s->is.part <= SECOND) {
+            suits = !(seen & HAS(s->is.part));
+            seen |= HAS(s->is.part);
+            f->at[s->is.part] = f->layout.n;
+            memset(buf_extend(&f->layout, s->is.digits), '#', s->is.digits);
         } else {
-            suits = s->part >= SPACE && isascii(s->letter) && s->letter != '#';
-            put_u8(&f->layout, s->letter);
+            suits = s->is.part >= SPACE && isascii(s->is.letter) && s->is.letter != '#';
+            put_u8(&f->layout, s->is.letter);
         }
     }
     if (!suits || f->layout.n < sizeof(uint64_t)) buf_clear(&f->layout);
@@ -149,8 +167,6 @@ const char *mr__time_format_new(struct slice text, struct mr_time_format **out)
     f->has_only_digits = true;
     uint8_t unknown = add_steps(f, format);
     free(format);
-    put_u8(&f->head, 0);
-    put_u8(&f->tail, 0);
     lay_out(f);
     return check_parts(f, unknown);
 }
@@ -160,8 +176,6 @@ void mr__time_format_free(struct mr_time_format *f)
     if (!f) return;
     buf_free(&f->steps);
     buf_free(&f->layout);
-    buf_free(&f->head);
-    buf_free(&f->tail);
     free(f);
 }
 
@@ -178,6 +192,7 @@ struct reading {
     unsigned seen; /* HAS() of those */
     int64_t ns;
     bool is_as_printed;
+    uint8_t shortened; /* as in struct mr_time */
 };
 
 static inline bool at_digit(const struct reading *r) { return r->at < r->end && (uint8_t)(*r->at - '0') < 10; }
@@ -203,16 +218,22 @@ static inline int read_number(struct reading *r, const struct step *step)
     bool touches = r->at > r->start && isdigit(r->at[-1]);
     unsigned digits = 0;
     int value = 0;
-    for (; digits < step->digits && at_digit(r); digits++) value = 10 * value + (*r->at++ - '0');
-    if (digits < step->digits) r->is_as_printed = false;
-    if (digits < step->digits && (!digits || touches || step->part == YEAR)) return -1;
-    return value < step->least || value > step->most ? -1 : step->part == WEEKDAY ? value % 7 : value;
+    for (; digits < step->is.digits && at_digit(r); digits++) value = 10 * value + (*r->at++ - '0');
+    if (digits < step->is.digits) r->is_as_printed = false;
+    if (digits < step->is.digits) r->shortened |= step->shortens;
+    if (digits < step->is.digits && (!digits || touches || step->is.part == YEAR)) return -1;
+    return value < step->is.least || value > step->is.most ? -1 : step->is.part == WEEKDAY ? value % 7 : value;
+}
+
+static const char *const *names_of(enum part part)
+{
+    static const char *const halves[] = {"am", "pm", NULL};
+    return part == MONTH ? mr__month_names : part == WEEKDAY ? mr__weekday_names : halves;
 }
 
 static int read_name(struct reading *r, enum part part)
 {
-    static const char *const halves[] = {"am", "pm", NULL};
-    const char *const *names = part == MONTH ? mr__month_names : part == WEEKDAY ? mr__weekday_names : halves;
+    const char *const *names = names_of(part);
     for (int i = 0; names[i]; i++) {
         for (size_t length = strlen(names[i]), least = min_u64(length, 3); length;
              length = length > least ? least : 0) {
@@ -231,20 +252,21 @@ static int read_offset(struct reading *r)
     uint8_t sign = r->at < r->end ? *r->at++ : 0;
     if (sign != '+' && sign != '-') return toupper(sign) == 'Z' ? MR_DAY_MINUTES : -1;
     const uint8_t *first = r->at;
-    int hours = read_number(r, &(struct step){HOUR, 'H', 2, 0, 23}), minutes = 0;
+    int hours = read_number(r, &(struct step){.is = {HOUR, 'H', 2, 0, 23}}), minutes = 0;
     if (hours < 0 || r->at != first + 2) return -1;
     if (r->end - r->at > 1 && *r->at == ':' && isdigit(r->at[1])) r->at++;
     first = r->at;
-    if (at_digit(r) && ((minutes = read_number(r, &(struct step){MINUTE, 'M', 2, 0, 59})) < 0 || r->at != first + 2))
+    if (at_digit(r) &&
+        ((minutes = read_number(r, &(struct step){.is = {MINUTE, 'M', 2, 0, 59}})) < 0 || r->at != first + 2))
         return -1;
     return MR_DAY_MINUTES + (sign == '-' ? -1 : 1) * (60 * hours + minutes);
 }
 
 static inline bool take_step(struct reading *r, const struct step *step)
 {
-    if (step->part > PARTS) {
-        bool is_there = r->at < r->end && *r->at == step->letter;
-        if (step->part == FRACTION) {
+    if (step->is.part > PARTS) {
+        bool is_there = r->at < r->end && *r->at == step->is.letter;
+        if (step->is.part == FRACTION) {
             if (!is_there || r->end - r->at < 2 || !isdigit(r->at[1])) return true;
             r->at++;
             for (int64_t unit = NS_PER_S; at_digit(r);) r->ns += (*r->at++ - '0') * (unit /= 10);
@@ -253,13 +275,15 @@ static inline bool take_step(struct reading *r, const struct step *step)
         }
         r->at += is_there;
         r->is_as_printed &= is_there;
-        if (step->part == SPACE) skip_spaces(r);
-        return is_there || step->part == SPACE || (r->at < r->end && tolower(*r->at++) == tolower(step->letter));
+        if (step->is.part == SPACE) skip_spaces(r);
+        return is_there || step->is.part == SPACE || (r->at < r->end && tolower(*r->at++) == tolower(step->is.letter));
     }
-    int value = step->digits ? read_number(r, step) : step->part == OFFSET ? read_offset(r) : read_name(r, step->part);
-    if (value < 0 || (r->seen & HAS(step->part) && r->values[step->part] != value)) return false;
-    r->values[step->part] = value;
-    r->seen |= HAS(step->part);
+    int value = step->is.digits           ? read_number(r, step)
+                : step->is.part == OFFSET ? read_offset(r)
+                                          : read_name(r, step->is.part);
+    if (value < 0 || (r->seen & HAS(step->is.part) && r->values[step->is.part] != value)) return false;
+    r->values[step->is.part] = value;
+    r->seen |= HAS(step->is.part);
     return true;
 }
 
@@ -289,15 +313,60 @@ static inline int64_t minutes_of(const struct mr_time_format *f, const struct re
     return midnight + 60L * hour + v[MINUTE];
 }
 
-static void print(const struct mr_time_format *f, const struct mr_time *time, struct buf *out)
+static uint8_t *print_part(const struct step *step, int value, uint8_t shortened, uint8_t *to)
 {
-    char text[2 * TEXT_MAX];
-    struct tm tm;
-    gmtime_r(&(time_t){60 * (time->minutes - MR_1970_MINUTES)}, &tm);
-    tm.tm_sec = (int)(time->ns / (int64_t)NS_PER_S);
-    buf_append(out, text, strftime(text, sizeof text, (const char *)f->head.p, &tm));
-    mr__time_put_fraction(out, f->mark, time);
-    buf_append(out, text, strftime(text, sizeof text, (const char *)f->tail.p, &tm));
+    const char *name = step->is.digits ? "" : names_of(step->is.part)[value - (step->is.part == MONTH)];
+    size_t length = step->is.digits ? 1U + (value > 9) + (value > 99) + (value > 999) : strlen(name);
+    bool is_small = step->is.letter == 'P' || (step->is.letter == 'p' && step->letter_case == '#');
+    size_t capitals = is_small ? 0 : step->letter_case || step->is.part == HALF ? length : 1;
+    if (!step->is.digits && islower(step->is.letter)) length = min_u64(length, strlen("May"));
+    for (size_t i = length; i < step->width && !(shortened & step->shortens); i++) *to++ = step->pad == '0' ? '0' : ' ';
+    for (size_t i = length; i-- > 0; value /= 10)
+        to[i] = (uint8_t)(step->is.digits ? '0' + value % 10 : i < capitals ? name[i] - 'a' + 'A' : name[i]);
+    return to + length;
+}
+
+/* It prints the time as UTC. */
+static void print(const struct mr_time_format *f, const struct mr_time *time, uint8_t shortened, struct buf *out)
+{
+    struct mr_date date = mr__date_of(time->minutes);
+    int clock = (int)(time->minutes % MR_DAY_MINUTES), hour = clock / 60;
+    int values[PARTS] = {[YEAR] = date.year,
+                         [MONTH] = date.month,
+                         [DAY] = date.day,
+                         [HOUR] = hour,
+                         [MINUTE] = clock % 60,
+                         [SECOND] = (int)(time->ns / (int64_t)NS_PER_S),
+                         [SHORT_YEAR] = date.year % 100,
+                         [CENTURY] = date.year / 100,
+                         [WEEKDAY] = mr__weekday(time->minutes),
+                         [HALF_HOUR] = (hour + 11) % 12 + 1,
+                         [HALF] = hour / 12};
+    if (f->parts & HAS(YEAR_DAY))
+        values[YEAR_DAY] = (int)((time->minutes - mr__midnight(date.year, 1, 1)) / MR_DAY_MINUTES + 1);
+    for (const struct step *s = (const struct step *)f->steps.p; (uint8_t *)s < f->steps.p + f->steps.n; s++) {
+        if (out->cap - out->n <= UINT8_MAX) buf_reserve(out, UINT8_MAX + 1);
+        if (s->is.part == FRACTION)
+            mr__time_put_fraction(out, s->is.letter, time);
+        else if (s->is.part > PARTS)
+            out->p[out->n++] = s->is.letter;
+        else if (s->is.part == OFFSET)
+            put_bytes(out, slice_str("+0000"));
+        else /* %u counts Sunday as 7. */
+            out->n = (size_t)(print_part(s, values[s->is.part] < s->is.least ? s->is.most : values[s->is.part],
+                                         shortened, out->p + out->n) -
+                              out->p);
+    }
+}
+
+/* Takes a time that was read without an offset for a local one, if the format has a zone. */
+static enum mr_time_fault place(const struct mr_time_format *f, struct mr_time *time)
+{
+    int earlier, later;
+    if (!f->zone || time->has_offset) return MR_TIME_VALID;
+    if (!mr__zone_offsets(f->zone, time->minutes - MR_1970_MINUTES, &earlier, &later)) return MR_TIME_SKIPPED;
+    time->repeats_after = f->repeated ? 0 : (uint16_t)(earlier - later);
+    return mr__time_shift(time, f->repeated == LATER ? -later : -earlier) ? MR_TIME_VALID : MR_TIME_UNKNOWN;
 }
 
 /* In a log, the next field may change the hour that the format has read. */
@@ -330,10 +399,11 @@ static __attribute__((noinline)) enum mr_time_fault read_steps(const struct mr_t
         return MR_TIME_UNKNOWN;
     out->taken = max_u64(length, cell.n + 1) - (cell.n + 1);
     out->has_offset = r.seen & HAS(OFFSET);
+    out->shortened = r.shortened;
     if (out->has_offset && !mr__time_shift(out, MR_DAY_MINUTES - r.values[OFFSET])) return MR_TIME_UNKNOWN;
     if (spelled && r.is_as_printed) buf_append(spelled, text.p, length);
-    if (spelled && !r.is_as_printed) print(f, out, spelled);
-    return mr__time_format_place(f, out);
+    if (spelled && !r.is_as_printed) print(f, out, 0, spelled);
+    return place(f, out);
 }
 
 static inline int part_in(const struct mr_time_format *f, struct slice cell, enum part part, int otherwise)
@@ -356,16 +426,41 @@ enum mr_time_fault mr__time_format_read(const struct mr_time_format *f, struct s
         .minutes = midnight + 60L * hour + minute, .ns = second * (int64_t)NS_PER_S, .is_date = !has_clock(f)};
     if (midnight < 0) return MR_TIME_UNKNOWN;
     if (spelled) put_bytes(spelled, cell);
-    return mr__time_format_place(f, out);
+    return place(f, out);
 }
 
-enum mr_time_fault mr__time_format_place(const struct mr_time_format *f, struct mr_time *time)
+int mr__time_format_offset(const struct mr_time_format *f, const struct mr_time *local)
 {
-    int earlier, later;
-    if (!f->zone || time->has_offset) return MR_TIME_VALID;
-    if (!mr__zone_offsets(f->zone, time->minutes - MR_1970_MINUTES, &earlier, &later)) return MR_TIME_SKIPPED;
-    time->repeats_after = f->repeated ? 0 : (uint16_t)(earlier - later);
-    return mr__time_shift(time, f->repeated == LATER ? -later : -earlier) ? MR_TIME_VALID : MR_TIME_UNKNOWN;
+    int earlier = 0, later = 0;
+    if (f->zone) mr__zone_offsets(f->zone, local->minutes - MR_1970_MINUTES, &earlier, &later);
+    return (f->repeated == LATER && later) || !earlier ? later : earlier;
+}
+
+/* ---- packed times ---- */
+
+struct mr_time mr__time_format_instant(int64_t packed)
+{
+    int64_t seconds = packed / MR_SPELLINGS;
+    return (struct mr_time){.minutes = seconds / 60, .ns = seconds % 60 * (int64_t)NS_PER_S};
+}
+
+void mr__time_format_unpack(const struct mr_time_format *f, int64_t packed, struct buf *out)
+{
+    struct mr_time time = mr__time_format_instant(packed);
+    if (f->zone) time.minutes += mr__zone_offset(f->zone, time.minutes - MR_1970_MINUTES);
+    print(f, &time, (uint8_t)(packed % MR_SPELLINGS), out);
+}
+
+bool mr__time_format_pack(const struct mr_time_format *f, struct slice cell, const struct mr_time *time,
+                          int64_t *packed, struct buf *space)
+{
+    int64_t second = time->ns / (int64_t)NS_PER_S;
+    *packed = (60 * time->minutes + second) * MR_SPELLINGS + time->shortened;
+    if (time->repeats_after || time->taken || second == 60) return false;
+    if (f->layout.n && mr__fits_layout(cell, buf_slice(&f->layout))) return true;
+    buf_clear(space);
+    mr__time_format_unpack(f, *packed, space);
+    return slice_eq(buf_slice(space), cell);
 }
 
 /* ---- advice ---- */

@@ -22,8 +22,19 @@ bool mr__time_format_has(const struct mr_time_format *f, enum mr_period period);
 enum mr_time_fault mr__time_format_read(const struct mr_time_format *f, struct slice cell, struct slice rest,
                                         struct mr_time *out, struct buf *spelled);
 
-/* Takes a time that was read without an offset for a local one, if the format has a zone. */
-enum mr_time_fault mr__time_format_place(const struct mr_time_format *f, struct mr_time *time);
+/* Returns the offset that the zone of the format has when its clocks show this time. That is 0 only if the time has one
+ * reading, which is that of UTC. */
+int mr__time_format_offset(const struct mr_time_format *f, const struct mr_time *local);
+
+/* A packed time is its second, and which of its month, day and hour lack their leading zero. */
+#define MR_SPELLINGS 8
+
+/* Packs the time of a cell into a number with the same order. Returns false if that would not give the cell again. */
+bool mr__time_format_pack(const struct mr_time_format *f, struct slice cell, const struct mr_time *time,
+                          int64_t *packed, struct buf *space);
+/* Appends that cell. */
+void mr__time_format_unpack(const struct mr_time_format *f, int64_t packed, struct buf *out);
+struct mr_time mr__time_format_instant(int64_t packed);
 
 /* Appends the usual formats that fit both cells, each with a NUL. */
 void mr__time_formats_of(struct slice first, struct slice second, struct buf *out);

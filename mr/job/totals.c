@@ -56,61 +56,68 @@ static bool add_printed(struct mr_totals *t, struct slice text)
     return d.whole.n > 0;
 }
 
-/* The bytes decide between two forms of one instant, so that the order of the rows does not matter. */
-static bool date_beats(struct slice text, const struct mr_time *time, struct slice best, bool smallest)
+static void offer_ranked(struct mr_totals *t, struct slice ranked)
 {
-    struct mr_time other;
-    if (mr__time_read(best, NULL, &other)) return true;
-    __int128 order = mr__time_instant(time) - mr__time_instant(&other);
-    return (order == 0 ? slice_cmp(text, best) < 0 : order < 0) == smallest;
+    rest_of(t)->has_dates = true;
+    mr__ranked_offer(&t->rest->min, ranked, true);
+    mr__ranked_offer(&t->rest->max, ranked, false);
+}
+
+/* The bytes decide between two forms of one instant, so that the order of the rows does not matter. */
+static void offer_time(struct mr_totals *t, struct mr_time time, struct slice text)
+{
+    struct buf *ranked = &rest_of(t)->sum.digits; /* Dates have no sum. */
+    buf_clear(ranked);
+    put_u8(ranked, MR_RANKED);
+    mr__collate_time(ranked, &time, false);
+    put_bytes(ranked, text);
+    put_u32(ranked, (uint32_t)text.n);
+    offer_ranked(t, buf_slice(ranked));
 }
 
 static bool offer_text(struct mr_totals *t, struct slice text)
 {
-    struct mr_long_totals *rest = rest_of(t);
     struct decimal number, other;
     struct mr_time time;
-    bool is_ranked = mr__is_ranked(text), is_number = !is_ranked && mr__decimal_parse(text, &number);
-    if (!is_ranked && !is_number && mr__time_read(text, NULL, &time)) return false;
-    *(is_number ? &rest->has_numbers : &rest->has_dates) = true;
-    for (int smallest = 0; smallest < 2; smallest++) {
-        struct buf *best = smallest ? &rest->min : &rest->max;
-        if (is_ranked) mr__ranked_offer(best, text, smallest);
-        if (is_ranked ||
-            (is_number ? mr__decimal_parse(buf_slice(best), &other) && !mr__decimal_beats(&number, &other, smallest)
-                       : !date_beats(text, &time, buf_slice(best), smallest)))
-            continue;
-        buf_clear(best);
-        put_bytes(best, text);
+    if (mr__is_ranked(text)) {
+        offer_ranked(t, text);
+    } else if (mr__decimal_parse(text, &number)) {
+        rest_of(t)->has_numbers = true;
+        for (int smallest = 0; smallest < 2; smallest++) {
+            struct buf *best = smallest ? &t->rest->min : &t->rest->max;
+            if (mr__decimal_parse(buf_slice(best), &other) && !mr__decimal_beats(&number, &other, smallest)) continue;
+            buf_clear(best);
+            put_bytes(best, text);
+        }
+    } else {
+        if (mr__time_read(text, NULL, &time)) return false;
+        offer_time(t, time, text);
     }
     return true;
-}
-
-static inline bool is_day(struct slice text) { return text.n == strlen("2024-05-31") && mr__has_date_marks(text); }
-
-/* Such dates have the order of their bytes, and most of them change neither extreme. */
-static inline bool is_day_within(const struct mr_long_totals *rest, struct slice text)
-{
-    return rest && is_day(text) && is_day(buf_slice(&rest->min)) && is_day(buf_slice(&rest->max)) &&
-           memcmp(text.p, rest->min.p, text.n) >= 0 && memcmp(text.p, rest->max.p, text.n) <= 0;
 }
 
 size_t mr__totals_add_text(struct mr_totals *t, struct slice text)
 {
     t->count++;
-    if (is_day_within(t->rest, text)) return 0;
     size_t before = memory_of(t->rest);
     struct decimal number;
     bool is_valid = offer_text(t, text);
     check(is_valid);
-    if (mr__decimal_parse(text, &number)) mr__sum_add(&t->rest->sum, &number);
+    if (t->rest->has_numbers && mr__decimal_parse(text, &number)) mr__sum_add(&t->rest->sum, &number);
     return growth(t, before);
 }
 
+/* A time with a format stays packed until it is printed. Its text is then a NUL, which no time has, and its units. */
 size_t mr__totals_add_time(struct mr_totals *t, struct mr_term term)
 {
-    uint8_t text[MR_PACKED_TIME_MAX];
-    return mr__totals_add_text(t, slice_of(text, mr__time_unpack(term.scale - MR_TERM_TIME, term.units, text)));
+    uint8_t text[MR_PACKED_TIME_MAX] = {0};
+    if (term.scale != MR_TERM_FORMATTED)
+        return mr__totals_add_text(t, slice_of(text, mr__time_unpack(term.scale - MR_TERM_TIME, term.units, text)));
+    size_t before = memory_of(t->rest);
+    store_be64(text + 1, (uint64_t)term.units);
+    offer_time(t, mr__time_format_instant(term.units), slice_of(text, 1 + sizeof term.units));
+    t->count++;
+    return growth(t, before);
 }
 
 void mr__totals_free(struct mr_totals *t)
@@ -185,7 +192,7 @@ static inline void put_term(struct buf *b, int64_t units, uint8_t scale)
 static inline bool take_term(struct slice *in, struct mr_term *term)
 {
     uint64_t units, scale;
-    if (!mr__take_varint(in, &units) || !mr__take_varint(in, &scale) || scale > MR_TERM_DIGITS) return false;
+    if (!mr__take_varint(in, &units) || !mr__take_varint(in, &scale) || scale >= MR_TERM_TIME) return false;
     *term = (struct mr_term){(int64_t)(units >> 1 ^ -(units & 1)), (uint8_t)scale};
     return true;
 }
@@ -253,14 +260,19 @@ static void move_terms_to_rest(struct mr_totals *t)
     *t = (struct mr_totals){.count = t->count, .rest = rest_of(t)};
 }
 
-static bool print_long(struct mr_totals *t, enum mr_function function, struct buf *out)
+static bool print_long(struct mr_totals *t, enum mr_function function, const struct mr_time_format *format,
+                       struct buf *out)
 {
     struct decimal_sum result;
     struct decimal number;
     move_terms_to_rest(t);
     struct slice best = buf_slice(function == MR_MIN ? &t->rest->min : &t->rest->max);
     if (t->rest->has_dates) {
-        put_bytes(out, mr__is_ranked(best) ? mr__ranked_text(best) : best);
+        struct slice text = mr__is_ranked(best) ? mr__ranked_text(best) : best;
+        if (format && text.n == 1 + sizeof(uint64_t) && text.p[0] == 0)
+            mr__time_format_unpack(format, (int64_t)load_be64(text.p + 1), out);
+        else
+            put_bytes(out, text);
         return !t->rest->has_numbers && mr__ranked_is_certain(best);
     }
     mr__sum_init(&result);
@@ -290,13 +302,14 @@ static struct fixed_sum mean_of(const struct mr_totals *t)
     return (struct fixed_sum){.units = t->sum < 0 ? -units : units, .scale = t->sum_scale + added};
 }
 
-bool mr__totals_print(struct mr_totals *t, enum mr_function function, struct buf *out)
+bool mr__totals_print(struct mr_totals *t, enum mr_function function, const struct mr_time_format *format,
+                      struct buf *out)
 {
     char space[MR_FIXED_TEXT_MAX];
     struct fixed_sum result = {.units = t->sum, .scale = t->sum_scale};
     check(function != MR_ROW_COUNT);
     if (t->count == 0 && function > MR_SUM) return true;
-    if (function != MR_COUNT && (t->rest || t->sum != (int64_t)t->sum)) return print_long(t, function, out);
+    if (function != MR_COUNT && (t->rest || t->sum != (int64_t)t->sum)) return print_long(t, function, format, out);
     if (function == MR_COUNT) result = (struct fixed_sum){.units = t->count};
     if (function == MR_MIN) result = (struct fixed_sum){.units = t->min, .scale = t->min_scale};
     if (function == MR_MAX) result = (struct fixed_sum){.units = t->max, .scale = t->max_scale};

@@ -4,11 +4,13 @@
 #ifndef QFS_MR_JOB_TOTALS_H
 #define QFS_MR_JOB_TOTALS_H
 
-#include "mr/cells/date.h"
+#include "mr/cells/time_format.h"
 #include "mr/job/query.h"
 
 /* A term with such a scale is a packed time (date.h) of the first layout, and the next scales have the others. */
-#define MR_TERM_TIME (MR_TERM_DIGITS + 1)
+#define MR_TERM_TIME MR_TERM_DIGITS /* The point of a number takes the place of one digit. */
+/* This is the scale of a packed time with a format (time_format.h). */
+#define MR_TERM_FORMATTED (MR_TERM_TIME + MR_TIME_LAYOUTS)
 
 static inline bool mr__term_parse_time(struct slice cell, struct mr_term *out)
 {
@@ -59,8 +61,9 @@ void mr__totals_encode(struct buf *b, const struct mr_totals *t);
 bool mr__totals_merge(struct mr_totals *t, struct slice *in);
 
 /* Appends a figure as the reducer of that name prints it. Returns false if it is a contested extreme (types.h), or
- * if the totals are mixed. */
-bool mr__totals_print(struct mr_totals *t, enum mr_function function, struct buf *out);
+ * if the totals are mixed. `format` is that of the figure's column, or NULL. */
+bool mr__totals_print(struct mr_totals *t, enum mr_function function, const struct mr_time_format *format,
+                      struct buf *out);
 
 /* After that failure, returns true if there are both dates and numbers. */
 bool mr__totals_are_mixed(const struct mr_totals *t);

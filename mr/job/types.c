@@ -196,6 +196,14 @@ const struct mr_type *mr__type_of_figure(const struct mr_field_types *t, const s
     return mr__type_of_field(&t->types, &t->columns, (uint32_t)(q->keys_n + figure->value + 1));
 }
 
+const struct mr_time_format *mr__format_of_figure(const struct mr_field_types *t, const struct mr_query *q,
+                                                  const struct mr_figure *figure)
+{
+    const struct mr_type *type =
+        t ? mr__type_of_figure(t, q, (uint32_t)(q->keys_n + (size_t)(figure - q->figures) + 1)) : NULL;
+    return type ? type->format : NULL;
+}
+
 /* ---- reading a time ---- */
 
 bool mr__type_has_period(const struct mr_type *type, enum mr_period period)
@@ -226,16 +234,12 @@ enum mr_time_fault mr__type_time(const struct mr_type *type, struct mr_typed *ce
 
 /* ---- keys ---- */
 
-/* Most numbers differ from their spelling at most in the zeros at their end. */
 static void spell_number(struct slice text, const struct decimal *number, struct buf *out)
 {
     char space[MR_FIXED_TEXT_MAX];
     struct mr_term term;
-    size_t start = out->n,
-           length = number->negative + number->whole.n + (number->fraction.n ? 1 + number->fraction.n : 0);
-    if (length == text.n && number->whole.n && number->whole.p[0] != '0') {
-        put_bytes(out, text);
-    } else if (mr__term_parse(text, &term)) {
+    size_t start = out->n;
+    if (mr__term_parse(text, &term)) {
         put_bytes(out, mr__fixed_print(&(struct fixed_sum){.units = term.units, .scale = term.scale}, space));
     } else {
         struct decimal_sum sum;
@@ -293,16 +297,34 @@ bool mr__type_key(const struct mr_type *type, struct mr_typed *cell, struct buf 
     return true;
 }
 
-bool mr__type_bound(const struct mr_type *type, struct mr_typed *bound, struct buf *out)
+/* The user may mean the clock of the column, while a time without an offset is in UTC everywhere else. */
+static void offer_offsets(const struct mr_typed *bound, int offset, struct buf *why)
 {
-    if (!type->format) return mr__type_key(type, bound, out);
+    SCOPED_BUF time = {0};
+    mr__period_put(&time, MR_MINUTE, bound->time.minutes);
+    buf_printf(&time, ":%02d", (int)(bound->time.ns / (int64_t)NS_PER_S));
+    mr__time_put_fraction(&time, '.', &bound->time);
+    buf_printf(
+        why,
+        "'%s' may be in the time zone of its column or in UTC; write %.*s%c%02d:%02d for the first, or %.*sZ for "
+        "UTC. A value in the format of the cells has their time zone",
+        text_show(bound->text).text, (int)time.n, time.p, offset < 0 ? '-' : '+', abs(offset) / 60, abs(offset) % 60,
+        (int)time.n, time.p);
+}
+
+bool mr__type_bound(const struct mr_type *type, struct mr_typed *bound, struct buf *out, struct buf *why)
+{
     struct mr_time *time = &bound->time;
-    bound->fault = mr__type_time(type, bound);
-    if (bound->fault == MR_TIME_UNKNOWN && !mr__time_read(bound->text, NULL, time))
-        bound->fault = mr__time_format_place(type->format, time);
-    if (!bound->fault && time->repeats_after) bound->fault = MR_TIME_REPEATED;
-    if (!bound->fault) mr__collate_time(out, time, false);
-    return !bound->fault;
+    bool fits = mr__type_key(type, bound, out);
+    if (!fits && type->format && bound->fault == MR_TIME_UNKNOWN && !mr__time_read(bound->text, NULL, time)) {
+        int offset = time->has_offset ? 0 : mr__time_format_offset(type->format, time);
+        if (offset) offer_offsets(bound, offset, why);
+        mr__collate_time(out, time, false);
+        return !offset;
+    }
+    if (time->repeats_after) bound->fault = MR_TIME_REPEATED;
+    if (!fits || bound->fault) mr__type_complain(type, bound, why);
+    return fits && !bound->fault;
 }
 
 void mr__type_complain(const struct mr_type *type, const struct mr_typed *cell, struct buf *why)

@@ -8,6 +8,8 @@
 #include "mr/job/format.h"
 #include "mr/job/columns.h"
 
+struct mr_figure;
+
 struct mr_type {
     enum mr_kind { MR_KIND_TEXT, MR_KIND_NUMBER, MR_KIND_TIME } kind;
     uint32_t column;               /* of the file */
@@ -49,6 +51,9 @@ struct mr_field_types *mr__field_types_new(const struct format *f);
 void mr__field_types_free(struct mr_field_types *t);
 /* Returns the type of a field in the result of a summary. Keys other than periods keep theirs, as do min and max. */
 const struct mr_type *mr__type_of_figure(const struct mr_field_types *t, const struct mr_query *q, uint32_t field);
+/* Returns the format of the times in a figure, or NULL. `t` may be NULL too. */
+const struct mr_time_format *mr__format_of_figure(const struct mr_field_types *t, const struct mr_query *q,
+                                                  const struct mr_figure *figure);
 
 /* `type` may be NULL. Returns true if equal values of its column may be written in several ways. */
 static inline bool mr__type_spells(const struct mr_type *type) { return type && type->kind != MR_KIND_TEXT; }
@@ -92,8 +97,9 @@ enum mr_time_fault mr__type_time(const struct mr_type *type, struct mr_typed *ce
 /* Appends the key of a cell, whose number must be plain. Empty cells come last. Returns false if it has another type.
  */
 bool mr__type_key(const struct mr_type *type, struct mr_typed *cell, struct buf *out);
-/* The same for the value of a condition. A time may also be one of date.h, and has the zone of its column. */
-bool mr__type_bound(const struct mr_type *type, struct mr_typed *bound, struct buf *out);
+/* The same for the value of a condition. A time may also be one of date.h, which needs an offset if its column has a
+ * zone. Returns false and `why` if it has no certain value. */
+bool mr__type_bound(const struct mr_type *type, struct mr_typed *bound, struct buf *out, struct buf *why);
 /* Appends the reason why such a cell was refused. */
 void mr__type_complain(const struct mr_type *type, const struct mr_typed *cell, struct buf *why);
 

@@ -281,7 +281,7 @@ static bool find_typed_value(struct mr_pass *p, const struct mr_row *row, struct
     if (field->flags == COUNTS_DISTINCT) {
         if (!spell(p, row, text, p->keys_n + i, &cell.text)) return false;
         put_bytes(&field->text, cell.text);
-    } else if (!mr__rows_rank(p->rows, field->type, false, cell, &field->text)) {
+    } else if (!mr__rows_rank(p->rows, field->type, false, cell, &p->cells[i].term, &field->text)) {
         return decline(p);
     }
     p->cells[i].text = buf_slice(&field->text);

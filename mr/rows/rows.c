@@ -1,24 +1,15 @@
-/* rows.c - see rows.h. */
+/* rows.c - opens the rows of rows.h, and checks the shape of each. */
 #include "mr/rows/rows.h"
 
-#include <ctype.h>
 #include <stdlib.h>
 
-#include "mr/cells/pattern.h"
 #include "mr/cells/blanks.h"
 #include "mr/input/diagnose.h"
 #include "mr/rows/last_row.h"
-#include "mr/cells/scan.h"
-#include "mr/cells/date.h"
 #include "mr/input/magic.h"
-#include "mr/job/key_text.h"
 #include "mr/job/layout.h"
 #include "mr/job/warning.h"
 #include "mr/util.h"
-
-static const struct mr_query *query_of(const struct mr_rows *r) { return r->task->format->table.query; }
-
-static bool reads_json(const struct mr_rows *r) { return r->task->format->input == MR_IN_JSONL; }
 
 /* Spreadsheets write semicolons where the comma is the decimal mark. */
 static uint8_t shown_by_separator(const struct mr_rows *r)
@@ -29,8 +20,8 @@ static uint8_t shown_by_separator(const struct mr_rows *r)
 static struct mr_column new_column(const struct mr_rows *r, uint32_t column, uint32_t use)
 {
     return (struct mr_column){
-        .settled = reads_json(r) ? MR_SHOWS_POINT | MR_SHOWS_BOTH : 0,
-        .has_plain = reads_json(r),
+        .settled = mr__rows_read_json(r) ? MR_SHOWS_POINT | MR_SHOWS_BOTH : 0,
+        .has_plain = mr__rows_read_json(r),
         .use = use,
         .evidence = {.column = column, .shows = shown_by_separator(r), .example.place = r->place}};
 }
@@ -59,7 +50,7 @@ static void note_bound(struct mr_rows *r, const struct mr_condition *c, struct m
     struct mr_evidence *evidence = &column->evidence;
     struct slice bound = text_trim(c->value);
     struct decimal written;
-    bool is_short = c->test == MR_TEST_NUMBER && !query_of(r)->missing && mr__term_parse(bound, &column->bound) &&
+    bool is_short = c->test == MR_TEST_NUMBER && !mr__rows_query(r)->missing && mr__term_parse(bound, &column->bound) &&
                     mr__decimal_parse(bound, &written) && mr__decimal_compare(&written, &c->number) == 0;
     if (!is_short) column->bound.scale = MR_TERM_EMPTY;
     if (c->test != MR_TEST_NUMBER || r->style != NUMBERS_FOUND) return;
@@ -81,12 +72,10 @@ static int type_condition(struct mr_rows *r, const struct mr_condition *c, struc
         column->bound.scale = MR_TERM_EMPTY;
         column->evidence.shows = 0;
     }
-    if (type && mr__type_bound(type, &value, &column->typed_bound)) return 0;
-    buf_printf(why, "invalid --where '%s': ", text_show(slice_str(c->text)).text);
-    if (type)
-        mr__type_complain(type, &value, why);
-    else
-        buf_printf(why, "expected " MR_EXPECTED_BOUND);
+    SCOPED_BUF problem = {0};
+    if (type && mr__type_bound(type, &value, &column->typed_bound, &problem)) return 0;
+    buf_printf(why, "invalid --where '%s': %s", text_show(slice_str(c->text)).text,
+               type ? (const char *)problem.p : "expected " MR_EXPECTED_BOUND);
     return -EINVAL;
 }
 
@@ -109,7 +98,7 @@ struct slice mr__rows_names(const struct mr_rows *r)
 {
     struct slice header;
     mr__split_header_text(r->in, &header);
-    return reads_json(r) ? buf_slice(&query_of(r)->paths) : header;
+    return mr__rows_read_json(r) ? buf_slice(&mr__rows_query(r)->paths) : header;
 }
 
 int mr__rows_open(struct mr_rows *r, enum mr_join_side side, struct buf *why)
@@ -126,9 +115,9 @@ int mr__rows_open(struct mr_rows *r, enum mr_join_side side, struct buf *why)
     if (mr__split_header_text(r->in, &header)) r->width = mr__fields_count(r->dialect, header);
     r->records = xmalloc(sizeof *r->records);
     *r->records = (struct mr_records){.in = r->in, .path = r->task->path, .types = r->types};
-    if (reads_json(r)) r->style = NUMBERS_UNCHANGED;
+    if (mr__rows_read_json(r)) r->style = NUMBERS_UNCHANGED;
     header = mr__rows_names(r);
-    r->missing = mr__missing_new(query_of(r) ? query_of(r)->missing : NULL, r->dialect, header);
+    r->missing = mr__missing_new(mr__rows_query(r) ? mr__rows_query(r)->missing : NULL, r->dialect, header);
     if (r->width && r->is_first) {
         uint64_t rows = max_u64(1, mr__split_layout(r->in)->line);
         r->place.offset = mr__split_header_offset(r->in);
@@ -138,6 +127,7 @@ int mr__rows_open(struct mr_rows *r, enum mr_join_side side, struct buf *why)
     if ((f->text.header && !r->width) || mr__rules(f)->types_pairs) return 0;
     int rc =
         mr__joins(f) ? mr__types_of_join(r->types, f, side, why) : mr__types_open(r->types, f, r->dialect, header, why);
+    r->space->packs_formats = mr__rows_read_json(r) || (!mr__joins(f) && slice_eq(header, buf_slice(&f->table.header)));
     r->space->typed = xcalloc(r->types->n + 1, sizeof *r->space->typed);
     for (size_t i = 0; i < r->types->n; i++)
         r->space->typed[i] = new_column(r, r->types->v[i].column, mr__use(MR_USE_TYPE, i));
@@ -208,8 +198,9 @@ struct text_shown mr__rows_column_name(const struct mr_rows *r, uint32_t column)
 {
     SCOPED_BUF space = {0};
     char digits[MR_DECIMAL_MAX];
-    struct text_shown name = text_show(reads_json(r) ? mr__fields_at(r->dialect, mr__rows_names(r), column, &space)
-                                                     : mr__decimal(digits, column));
+    struct text_shown name =
+        text_show(mr__rows_read_json(r) ? mr__fields_at(r->dialect, mr__rows_names(r), column, &space)
+                                        : mr__decimal(digits, column));
     return name;
 }
 
@@ -362,7 +353,7 @@ bool mr__rows_is_broken(struct mr_rows *r, struct slice record)
 bool mr__rows_is_blank(const struct mr_rows *r, struct slice record)
 {
     if (record.n && record.p[0] > '"' && record.p[0] != r->dialect.separator) return false;
-    if (reads_json(r)) return false;
+    if (mr__rows_read_json(r)) return false;
     return text_trim(record).n == 0 || (r->width && mr__fields_are_empty(r->dialect, record));
 }
 
@@ -477,571 +468,4 @@ struct slice mr__rows_empty_missing(struct mr_rows *r, struct slice record, cons
         if (more) put_u8(&r->emptied, r->dialect.separator);
     }
     return buf_slice(&r->emptied);
-}
-
-/* ---- numbers ---- */
-
-static bool needs_look(const struct mr_rows *r, const struct mr_column *column, struct slice cell)
-{
-    /* The sum allows for one point. A branch for each byte would often be mispredicted. */
-    static const uint8_t weights[UINT8_MAX + 1] = {['0' ... '9'] = 2, ['-'] = 2, ['.'] = 1};
-    size_t plain = 0;
-    if (!r->style || cell.n == 0) return false;
-    for (size_t i = 0; i < cell.n; i++) plain += weights[cell.p[i]];
-    if (plain == 2 * cell.n) return !column->has_plain;
-    return plain + 1 < 2 * cell.n || !mr__column_is_settled(column, cell);
-}
-
-/* Removes the currency or percent sign of a number, and returns it. */
-static uint32_t drop_sign(struct mr_rows *r, struct slice *cell)
-{
-    struct slice bare = *cell;
-    uint32_t sign = mr__number_take_sign(&bare, &r->bare);
-    if (!sign || !mr__is_number(bare) || !mr__reads_table(r->task->format)) return 0;
-    *cell = bare;
-    return sign;
-}
-
-static void add_evidence(struct mr_rows *r, struct mr_column *column, unsigned shows, struct slice cell)
-{
-    if (column->settled & shows || r->style == NUMBERS_COMMA) return;
-    column->settled |= shows;
-    if (r->style != NUMBERS_FOUND) return;
-    column->evidence.shows |= (uint8_t)shows;
-    if (shows == MR_SHOWS_BOTH) column->evidence.example = mr__example(r->place, cell);
-}
-
-static void count_number(struct mr_rows *r, struct slice original, struct slice plain, bool had_sign)
-{
-    struct slice written = text_trim(original);
-    if (written.n && written.p[0] == '+') written = slice_after(written, 1);
-    if (had_sign || (plain.p != original.p && !slice_eq(plain, written)))
-        mr__account_note(r->account, had_sign ? MR_CELLS_SIGN : MR_CELLS_NUMBER, 1, r->place, original);
-}
-
-bool mr__rows_number(struct mr_rows *r, struct mr_column *column, struct slice *cell, bool is_used)
-{
-    if (!needs_look(r, column, *cell)) return true;
-    struct slice original = *cell = mr__drop_padded_quotes(r->dialect, *cell);
-    column->sign = drop_sign(r, cell);
-    struct slice written = text_trim(*cell);
-    unsigned shows = 0;
-    if (!mr__number_read(r->style, cell, &r->space->number, &shows)) {
-        r->is_ambiguous = shows == MR_SHOWS_BOTH;
-        buf_clear(&r->problem);
-        mr__number_complain(r->style, written, &r->problem);
-        return false;
-    }
-    add_evidence(r, column, shows, written);
-    if (column->sign || (!column->has_plain && mr__is_number(written))) {
-        if (!column->is_deferred) mr__forms_note(r->forms, column->use, MR_TRAIT_SIGN, 1 + column->sign, original);
-        column->has_plain |= !column->sign;
-    }
-    if (is_used) count_number(r, original, *cell, column->sign);
-    return true;
-}
-
-bool mr__rows_sort_number(struct mr_rows *r, struct mr_column *column, uint32_t flags, struct slice *cell)
-{
-    bool by_value = mr__sorts_by_value(flags);
-    if (by_value && cell->n && (isalpha(cell->p[0]) || mr__has_date_marks(*cell))) return true;
-    if (!needs_look(r, column, *cell) || (by_value && mr__is_address(r->style, *cell))) return true;
-    return mr__rows_number(r, column, cell, true);
-}
-
-bool mr__rows_typed_key(struct mr_rows *r, const struct mr_type *type, struct mr_column *column, struct mr_typed *cell,
-                        struct buf *out)
-{
-    if (!column) column = &r->space->typed[type - r->types->v];
-    cell->text = mr__drop_padded_quotes(r->dialect, cell->text);
-    if (r->dialect.separator != ' ') cell->rest = (struct slice){0};
-    if (type->kind == MR_KIND_NUMBER && !mr__rows_number(r, column, &cell->text, false)) return false;
-    if (mr__type_key(type, cell, out)) {
-        mr__forms_note_time(r->forms, column->use, &cell->time, cell->text);
-        return true;
-    }
-    buf_clear(&r->problem);
-    mr__type_complain(type, cell, &r->problem);
-    r->is_ambiguous |= cell->fault == MR_TIME_REPEATED;
-    mr__rows_advise(r, type->column, cell->text, &r->problem);
-    return false;
-}
-
-bool mr__rows_sort_key(struct mr_rows *r, const struct mr_type *type, struct mr_column *column, struct mr_typed *cell,
-                       struct buf *out)
-{
-    if (!mr__rows_typed_key(r, type, column, cell, out)) return false;
-    if (cell->time.repeats_after)
-        mr__forms_note_sorted_time(r->forms, r->space->typed[type - r->types->v].use, &cell->time, cell->text);
-    return true;
-}
-
-bool mr__rows_spell(struct mr_rows *r, uint32_t column, enum mr_spelling spelling, struct slice *cell,
-                    struct slice rest)
-{
-    const struct mr_type *type = mr__type_of(r->types, column);
-    struct mr_typed typed = {.text = *cell, .rest = rest, .spelling = spelling};
-    if (!mr__type_spells(type) || cell->n == 0) return true;
-    buf_clear(&r->space->key);
-    if (!mr__rows_typed_key(r, type, NULL, &typed, &r->space->key)) return false;
-    buf_reserve(&r->space->key, MR_ROW_MARGIN);
-    *cell = buf_slice(&r->space->key);
-    return true;
-}
-
-bool mr__rows_rank(struct mr_rows *r, const struct mr_type *type, bool adds, struct mr_typed cell, struct buf *out)
-{
-    const struct format *f = r->task->format;
-    buf_clear(&r->problem);
-    if (adds) {
-        buf_printf(&r->problem, "a column with --type '%s' has no sum or mean", text_show(slice_str(type->text)).text);
-        r->is_ambiguous = true;
-        return false;
-    }
-    put_u8(out, MR_RANKED);
-    if (!mr__rows_typed_key(r, type, NULL, &cell, out)) return false;
-    size_t start = out->n;
-    if (!mr__put_between_tabs(out, cell.text, mr__summarizes(f) && f->table.join.quotes) && mr__summarizes(f)) {
-        buf_printf(&r->problem, "the cell '%s' has a TAB, which only --output-format csv can quote",
-                   text_show(cell.text).text);
-        return false;
-    }
-    if (cell.time.taken) buf_printf(out, " %.*s", (int)cell.time.taken, cell.rest.p);
-    put_u32(out, (uint32_t)(out->n - start) | (cell.time.repeats_after ? MR_RANKED_REPEATS : 0));
-    return true;
-}
-
-/* ---- times ---- */
-
-/* In a table, the column after a date may be unrelated to it, so a time continues only in a log. */
-static inline enum mr_time_fault read_time(struct mr_rows *r, const struct mr_type *type, uint32_t use,
-                                           struct mr_typed *cell)
-{
-    if (r->dialect.separator != ' ') cell->rest = (struct slice){0};
-    enum mr_time_fault fault =
-        type ? mr__type_time(type, cell) : mr__time_read(cell->text, cell->rest.p ? &cell->rest : NULL, &cell->time);
-    if (!fault) mr__forms_note_time(r->forms, use, &cell->time, cell->text);
-    return fault;
-}
-
-static inline bool put_period(const struct period_key *key, struct mr_time time, struct buf *out)
-{
-    bool moves = key->zone && !time.is_date;
-    if (moves && !mr__time_shift(&time, mr__zone_offset(key->zone, time.minutes - MR_1970_MINUTES))) return false;
-    mr__period_put(out, key->period, time.minutes);
-    return true;
-}
-
-/* Returns true if the second reading of a repeated time has the period that `out` has from `start` on. */
-static bool has_one_period(const struct period_key *key, struct mr_time time, struct buf *out, size_t start)
-{
-    SCOPED_BUF other = {0};
-    return mr__time_shift(&time, time.repeats_after) && put_period(key, time, &other) &&
-           slice_eq(buf_slice(&other), slice_after(buf_slice(out), start));
-}
-
-enum mr_time_fault mr__rows_period(struct mr_rows *r, const struct selection *selection, size_t key, struct slice cell,
-                                   struct slice rest, struct buf *out)
-{
-    const struct period_key *period = &selection->periods[key];
-    const struct mr_type *type = r->types->n ? mr__type_of(r->types, selection->columns[key]) : NULL;
-    struct mr_typed typed = {.text = cell, .rest = rest};
-    const struct mr_time *time = &typed.time;
-    size_t start = out->n;
-    if (period->more_columns && type && type->format)
-        typed.more = mr__fields_join(r->dialect, slice_str(""), rest, period->more_columns, &r->bare);
-    else if (period->more_columns && r->dialect.separator != ' ')
-        typed.text = mr__fields_join(r->dialect, cell, rest, period->more_columns, &r->bare);
-    enum mr_time_fault fault = read_time(r, type, mr__use(MR_USE_PERIOD, key), &typed);
-    if (fault) return fault;
-    if (type && !mr__type_has_period(type, period->period)) return MR_TIME_NO_DAY;
-    if (time->is_date && period->period < MR_DAY) return MR_TIME_NO_CLOCK;
-    if (time->is_shifted && !period->zone && !mr__tallies(r->account, MR_TALLY_SHIFTED))
-        mr__rows_tally(r, MR_TALLY_SHIFTED);
-    if (!put_period(period, *time, out)) return MR_TIME_UNKNOWN;
-    return !time->repeats_after || has_one_period(period, *time, out, start) ? MR_TIME_VALID : MR_TIME_REPEATED;
-}
-
-void mr__rows_blame_time(struct mr_rows *r, uint32_t column, struct slice cell, enum mr_time_fault fault)
-{
-    const struct mr_type *type = mr__type_of(r->types, column);
-    buf_clear(&r->problem);
-    if (type && (type->format ? fault == MR_TIME_UNKNOWN : type->counts_seconds && fault == MR_TIME_AMBIGUOUS))
-        mr__type_complain(type, &(struct mr_typed){.text = cell}, &r->problem);
-    else
-        buf_printf(&r->problem, "'%s' in column %s %s", text_show(cell).text, mr__rows_column_name(r, column).text,
-                   mr__time_fault_text(fault));
-    if (!type && fault == MR_TIME_UNKNOWN && mr__looks_like_time(cell))
-        mr__forms_advise_format(r->dialect, mr__rows_names(r), column, cell, &r->problem);
-    r->is_ambiguous |= (!type || fault == MR_TIME_REPEATED) && mr__time_needs_format(fault);
-}
-
-void mr__rows_advise(struct mr_rows *r, uint32_t column, struct slice cell, struct buf *out)
-{
-    if (!r->dialect.csv && mr__starts_with(cell, slice_str("\""))) {
-        buf_printf(out, "; --input-format csv removes the quotes%s",
-                   r->dialect.separator == ' ' ? ", and counts each quoted field as one column" : "");
-    } else if (!r->task->skip && !r->is_ambiguous) {
-        char *text = mr__str(text_trim(cell));
-        if (cell.n < TEXT_SHOWN_BYTES && !strpbrk(text, "0123456789,\"")) {
-            buf_printf(out, "; --missing ");
-            char *rest = str_printf("=%s", text);
-            mr__put_column_word(r->dialect, mr__rows_names(r), column, rest, out);
-            free(rest);
-            buf_printf(out, " reads such cells as empty");
-        }
-        buf_printf(out, "; --skip-bad N leaves such records out");
-        free(text);
-    }
-}
-
-static inline struct slice written_cell(struct mr_rows *r, struct mr_line line, const struct mr_column *column)
-{
-    const size_t *start = &line.starts[column->evidence.column - 1];
-    struct slice cell = slice_of(line.text + start[0], start[1] - start[0] - 1);
-    return cell.n && cell.p[0] == '"' ? mr__fields_unquote(r->dialect, cell, &r->cell) : cell;
-}
-
-static inline struct slice cell_of(struct mr_rows *r, struct mr_line line, const struct mr_column *column)
-{
-    struct slice cell = written_cell(r, line, column);
-    return mr__is_missing(r->missing, column->evidence.column, cell) ? slice_str("") : cell;
-}
-
-struct slice mr__rows_cell(struct mr_rows *r, struct mr_line line, const struct mr_column *column)
-{
-    return cell_of(r, line, column);
-}
-
-void mr__rows_observe(struct mr_rows *r, struct mr_line line)
-{
-    for (size_t i = 0; r->style == NUMBERS_FOUND && i < r->columns_n; i++) {
-        struct mr_column *column = &r->columns[i];
-        if (column->evidence.column > line.fields) continue;
-        if (i < r->conditions_n && query_of(r)->conditions[i].test != MR_TEST_NUMBER) continue;
-        const struct mr_type *type = mr__type_of(r->types, column->evidence.column);
-        if (type && type->kind != MR_KIND_NUMBER) continue;
-        struct slice cell = cell_of(r, line, column);
-        unsigned shows = 0;
-        if (!needs_look(r, column, cell)) continue;
-        drop_sign(r, &cell);
-        mr__number_read(r->style, &cell, &r->space->number, &shows);
-        if (shows != MR_SHOWS_BOTH) add_evidence(r, column, shows, cell);
-    }
-}
-
-/* Returns true if a comma precedes a digit, or a point precedes exactly three. */
-static bool may_cast_doubt(struct slice text)
-{
-    for (size_t i = 0; i < text.n; i++) {
-        size_t end = i + 1;
-        if (text.p[i] != ',' && text.p[i] != '.') continue;
-        while (end < text.n && isdigit(text.p[end])) end++;
-        if (text.p[i] == ',' ? end > i + 1 : end - i == strlen(".234")) return true;
-    }
-    return false;
-}
-
-/* Where commas separate the fields, a cell has one only between quotes. */
-static bool row_may_cast_doubt(struct slice record, uint8_t separator)
-{
-    if (!mr__may_have_groups(record, separator == ',' ? '"' : ',')) return false;
-    if (separator != ',' || mr__may_have_groups(record, '\n')) return true;
-    struct slice quoted = slice_after(record, mr__find(record, '"'));
-    while (quoted.n && quoted.p[quoted.n - 1] != '"') quoted.n--;
-    return may_cast_doubt(quoted);
-}
-
-void mr__rows_observe_copy(struct mr_rows *r, struct slice record)
-{
-    bool more = r->style == NUMBERS_FOUND && row_may_cast_doubt(record, r->dialect.separator);
-    for (size_t i = 0; more; i++) {
-        struct slice cell = mr__fields_take(r->dialect, &record, &more, &r->cell);
-        unsigned shows = 0;
-        if (i == r->space->copied.n) put_u8(&r->space->copied, 0);
-        if (!may_cast_doubt(cell) || mr__is_missing(r->missing, (uint32_t)i + 1, cell)) continue;
-        mr__number_take_sign(&cell, &r->bare);
-        mr__number_read(r->style, &cell, &r->space->number, &shows);
-        if (shows == MR_SHOWS_COMMA) r->space->copied.p[i] |= MR_COPIES_COMMA;
-        if (shows == MR_SHOWS_BOTH) r->space->copied.p[i] |= MR_COPIES_BOTH;
-    }
-}
-
-/* ---- --where ---- */
-
-static enum mr_verdict verdict_of(const struct mr_condition *c, __int128 order)
-{
-    return c->accepts & (order < 0 ? MR_BELOW : order > 0 ? MR_ABOVE : MR_EQUAL) ? MR_ROW_KEPT : MR_ROW_DROPPED;
-}
-
-static struct slice key_of(struct mr_rows *r, struct mr_line line, const struct mr_column *column)
-{
-    const size_t *start = &line.starts[column->evidence.column - 1];
-    struct slice cell = slice_of(line.text + start[0], start[1] - start[0] - 1);
-    if (!r->records->is_ascii || !mr__is_bare_key(cell))
-        cell = mr__key_text(mr__split_format(r->in), r->dialect, cell, &r->cell);
-    return mr__is_missing(r->missing, column->evidence.column, cell) ? slice_str("") : cell;
-}
-
-/* The spaces around an operand match those inside the quotes of a cell, or none. */
-static bool equals_operand(struct mr_rows *r, size_t index, struct slice key)
-{
-    struct slice operand = query_of(r)->conditions[index].value;
-    bool is_equal = slice_eq(key, operand) || (!mr__is_bare_key(operand) && slice_eq(key, text_trim(operand)));
-    struct mr_row_tally *tally = mr__tally(r->account, MR_TALLY_EQUAL, index);
-    if (is_equal && !tally->count) mr__tally_note(tally, &r->place, key);
-    return is_equal;
-}
-
-/* 5 and 5.0 are one amount, while 1.1 and 1.10 may be two versions. */
-static bool differs_only_in_zeros(struct slice a, struct slice b)
-{
-    struct slice longer = a.n > b.n ? a : b, shorter = a.n > b.n ? b : a;
-    if (!shorter.n || longer.p[longer.n - 1] != '0' || !mr__starts_with(longer, shorter)) return false;
-    size_t end = longer.n;
-    while (end > shorter.n && longer.p[end - 1] == '0') end--;
-    size_t mark = min_u64(mr__find(longer, '.'), mr__find(longer, ','));
-    return mark < end && (end == shorter.n || (mark == shorter.n && end == mark + 1)) && mr__is_number(longer);
-}
-
-/* R writes 100000 as 1e+05, with one digit before any point. Without the sign, 1e5 may also be a hexadecimal code. */
-static inline bool has_exponent(struct slice number, bool is_signed)
-{
-    size_t at = 0;
-    if (number.n <= 2 || (number.p[0] != '-' && (uint8_t)(number.p[1] - '0') <= 9)) return false;
-    while (at < number.n && (number.p[at] | ' ') != 'e') at++;
-    return at + 1 < number.n && (!is_signed || !isdigit(number.p[at + 1]));
-}
-
-static enum mr_verdict test_text(struct mr_rows *r, const struct mr_condition *c, size_t index, struct slice key)
-{
-    bool is_equal = equals_operand(r, index, key);
-    struct decimal number;
-    bool has_its_value = !is_equal && c->is_number && (has_exponent(key, false) || has_exponent(c->value, false)) &&
-                         mr__decimal_parse(key, &number) && mr__decimal_compare(&number, &c->number) == 0;
-    if (has_its_value && (has_exponent(key, true) || has_exponent(c->value, true))) {
-        mr__tally_note(mr__tally(r->account, MR_TALLY_EQUAL, index), &r->place, key);
-        return verdict_of(c, 0);
-    }
-    if (is_equal || !(has_its_value || differs_only_in_zeros(key, c->value))) return verdict_of(c, !is_equal);
-    r->is_ambiguous = true;
-    buf_clear(&r->problem);
-    buf_printf(&r->problem,
-               "'%s' equals the number in --where '%s', but not its text; write the number as the cells do, compare "
-               "numbers with < and >, match the text with ~ or !~, or give the column a --type",
-               text_show(key).text, text_show(slice_str(c->text)).text);
-    return MR_ROW_BAD;
-}
-
-/* A later != is not idle just because an earlier condition removes the rows that have its text. */
-static void note_dropped(struct mr_rows *r, struct mr_line line, size_t index)
-{
-    mr__rows_note(r, MR_ROWS_FILTERED);
-    mr__tally_note(mr__tally(r->account, MR_TALLY_FILTERED, index), &r->place, (struct slice){0});
-    while (++index < r->conditions_n) {
-        const struct mr_condition *c = &query_of(r)->conditions[index];
-        struct mr_row_tally *equal = mr__tally(r->account, MR_TALLY_EQUAL, index);
-        if (equal->count || !mr__excludes_text(c) || r->columns[index].evidence.column > line.fields) continue;
-        equals_operand(r, index, key_of(r, line, &r->columns[index]));
-    }
-}
-
-/* A date alone says nothing about a bound that lies within its day, unless that is the day's last minute. Where both
- * the bound and the cell have only a date, days are compared, so that 1<=2024-05-31 keeps all lines of that day. */
-static enum mr_time_fault compare_time(struct mr_rows *r, const struct mr_condition *c, struct slice cell,
-                                       struct slice rest, __int128 *order)
-{
-    struct mr_typed typed = {.text = cell, .rest = rest};
-    __int128 bound = mr__time_instant(&c->time);
-    enum mr_time_fault fault = read_time(r, NULL, r->columns[c - query_of(r)->conditions].use, &typed);
-    struct mr_time time = typed.time;
-    *order = mr__time_instant(&time) - bound;
-    if (!fault && time.is_date && *order < 0 && *order > -MR_DAY_NS) {
-        if (*order > 60 * (__int128)NS_PER_S - MR_DAY_NS) return MR_TIME_NO_CLOCK;
-    } else if (!fault && time.taken && c->time.is_date && *order > 0 && *order < MR_DAY_NS) {
-        if (mr__time_read(cell, NULL, &time) == MR_TIME_VALID && time.is_date) *order = 0;
-    }
-    return fault;
-}
-
-static struct slice fields_after(struct mr_line line, const struct mr_column *column)
-{
-    size_t start = min_u64(line.starts[column->evidence.column], line.length);
-    return slice_of(line.text + start, line.length - start);
-}
-
-/* Returns false and a `problem` if the second reading of a repeated time has another verdict than the first. */
-static bool is_certain(struct mr_rows *r, const struct mr_condition *c, const struct mr_column *column,
-                       struct mr_typed cell, int order)
-{
-    cell.time.minutes += cell.time.repeats_after;
-    buf_clear(&r->space->key);
-    mr__collate_time(&r->space->key, &cell.time, false);
-    if (verdict_of(c, order) == verdict_of(c, slice_cmp(buf_slice(&r->space->key), buf_slice(&column->typed_bound))))
-        return true;
-    mr__rows_blame_time(r, column->evidence.column, cell.text, MR_TIME_REPEATED);
-    return false;
-}
-
-/* An empty cell differs from every value, and is neither below nor above it. */
-static enum mr_verdict test_typed(struct mr_rows *r, const struct mr_condition *c, struct mr_line line,
-                                  struct mr_column *column)
-{
-    struct mr_typed cell = {.text = cell_of(r, line, column), .rest = fields_after(line, column)};
-    if (mr__rows_is_invalid(r, cell.text)) return MR_ROW_BAD;
-    if (text_trim(cell.text).n == 0) return c->test == MR_TEST_TEXT ? verdict_of(c, 1) : MR_ROW_DROPPED;
-    buf_clear(&r->space->key);
-    if (!mr__rows_typed_key(r, column->type, column, &cell, &r->space->key)) return MR_ROW_BAD;
-    int order = slice_cmp(buf_slice(&r->space->key), buf_slice(&column->typed_bound));
-    if (cell.time.repeats_after && !is_certain(r, c, column, cell, order)) return MR_ROW_BAD;
-    if (order == 0)
-        mr__tally_note(mr__tally(r->account, MR_TALLY_EQUAL, (size_t)(column - r->columns)), &r->place, cell.text);
-    return verdict_of(c, order);
-}
-
-static enum mr_verdict test_cell(struct mr_rows *r, const struct mr_condition *c, struct mr_line line,
-                                 struct mr_column *column)
-{
-    if (column->type) return test_typed(r, c, line, column);
-    bool is_text = c->test == MR_TEST_TEXT || c->test == MR_TEST_PATTERN;
-    struct slice cell = is_text ? key_of(r, line, column) : cell_of(r, line, column);
-    struct decimal number;
-    __int128 order;
-    if (r->records->has_invalid_text && mr__rows_is_invalid(r, cell)) return MR_ROW_BAD;
-    if (c->test == MR_TEST_TEXT) return test_text(r, c, (size_t)(column - r->columns), cell);
-    if (c->test == MR_TEST_PATTERN) return verdict_of(c, !mr__pattern_matches(c->pattern, cell));
-    if (text_trim(cell).n == 0) return MR_ROW_DROPPED;
-    if (c->test == MR_TEST_NUMBER) {
-        if (!mr__rows_number(r, column, &cell, false)) return MR_ROW_BAD;
-        if (mr__decimal_parse(cell, &number)) return verdict_of(c, mr__decimal_compare(&number, &c->number));
-        if (!c->is_time) return MR_ROW_BAD;
-    }
-    return compare_time(r, c, cell, fields_after(line, column), &order) ? MR_ROW_BAD : verdict_of(c, order);
-}
-
-/* The bound 20240531 is below every count since 1970, which is hardly what the condition means. */
-static bool mistakes_unit(struct mr_rows *r, const struct mr_condition *c, struct slice cell)
-{
-    struct mr_time time;
-    enum mr_time_fault fault = mr__time_read(cell, NULL, &time);
-    if (fault != MR_TIME_DATE_OR_COUNT && (fault || !time.unit)) return false;
-    buf_clear(&r->problem);
-    buf_printf(&r->problem,
-               "'%s' and %s may be times in different units; write the condition with a date such as "
-               "2024-05-31, or with a number such as 20240531.0",
-               text_show(cell).text, text_show(c->value).text);
-    return true;
-}
-
-static void explain_test(struct mr_rows *r, struct mr_line line, size_t index)
-{
-    const struct mr_condition *c = &query_of(r)->conditions[index];
-    const struct mr_column *column = &r->columns[index];
-    if (column->evidence.column > line.fields) {
-        buf_printf(&r->problem, "the row has no column %u for --where; check --field-separator, or use --skip-bad",
-                   column->evidence.column);
-        return;
-    }
-    struct slice cell = mr__rows_cell(r, line, column);
-    if (c->test == MR_TEST_DATE)
-        mr__rows_blame_time(r, column->evidence.column, cell,
-                            compare_time(r, c, cell, fields_after(line, column), &(__int128){0}));
-    else
-        buf_printf(&r->problem, "--where cannot compare '%s' with the number %s", text_show(cell).text,
-                   text_show(c->value).text);
-    mr__rows_advise(r, column->evidence.column, cell, &r->problem);
-}
-
-static bool is_tested_earlier(const struct mr_rows *r, size_t index, bool as_number)
-{
-    for (size_t i = 0; i < index; i++)
-        if (r->columns[i].evidence.column == r->columns[index].evidence.column &&
-            (!as_number || query_of(r)->conditions[i].test == MR_TEST_NUMBER))
-            return true;
-    return false;
-}
-
-static bool mapper_empties(const struct mr_rows *r, const struct selection *selection, uint32_t column)
-{
-    if (mr__joins(r->task->format)) return true;
-    if (!selection || !selection->count)
-        return !mr__summarizes(r->task->format) && (!reads_json(r) || r->task->format->order.keys_n);
-    for (size_t i = 0; i < selection->count; i++)
-        if (selection->columns[i] == column) return true;
-    return selection->unquote;
-}
-
-static bool mapper_converts(const struct mr_rows *r, uint32_t column)
-{
-    const struct format *f = r->task->format;
-    for (size_t i = r->conditions_n; i < r->columns_n; i++)
-        if (r->columns[i].evidence.column == column) return f->sums || f->order.by_mapper || mr__summarizes(f);
-    return false;
-}
-
-static bool may_alter_tested(const struct mr_query *q) { return q && (q->tests_numbers || q->missing); }
-
-/* A cell counts once, even if several conditions and the mapper read it. */
-static void count_tested(struct mr_rows *r, struct mr_line line, bool is_kept, const struct selection *selection)
-{
-    const struct mr_query *q = query_of(r);
-    for (size_t i = 0; i < r->conditions_n; i++) {
-        struct mr_column *column = &r->columns[i];
-        bool is_numeric = column->type ? column->type->kind == MR_KIND_NUMBER : q->conditions[i].test == MR_TEST_NUMBER;
-        if (column->evidence.column > line.fields || !(is_numeric || q->missing)) continue;
-        struct slice cell = written_cell(r, line, column), plain = cell;
-        if (mr__is_missing(r->missing, column->evidence.column, cell)) {
-            if (!is_tested_earlier(r, i, false) && !(is_kept && mapper_empties(r, selection, column->evidence.column)))
-                mr__account_note(r->account, MR_CELLS_MISSING, 1, r->place, cell);
-        } else if (is_numeric && needs_look(r, column, cell)) {
-            if (is_tested_earlier(r, i, true) || (is_kept && mapper_converts(r, column->evidence.column))) continue;
-            bool had_sign = drop_sign(r, &plain);
-            if (mr__number_read(r->style, &plain, &r->space->number, &(unsigned){0}))
-                count_number(r, cell, plain, had_sign);
-        }
-    }
-}
-
-void mr__rows_count_tested(struct mr_rows *r, struct mr_line line, const struct selection *selection)
-{
-    if (may_alter_tested(query_of(r))) count_tested(r, line, true, selection);
-}
-
-/* Most cells are short numbers that nothing has to examine, convert or count. */
-static inline bool is_plain_number(struct mr_line line, const struct mr_column *column, struct mr_term *out)
-{
-    const size_t *start = &line.starts[column->evidence.column - 1];
-    struct slice cell = slice_of(line.text + start[0], start[1] - start[0] - 1);
-    return column->bound.scale != MR_TERM_EMPTY && mr__term_parse(cell, out) && mr__column_is_settled(column, cell);
-}
-
-/* A row that fails one condition is dropped even if another cannot be tested, so their order does not matter. */
-enum mr_verdict mr__rows_filter(struct mr_rows *r, struct mr_line line)
-{
-    size_t bad = SIZE_MAX, unseen = r->columns_n; /* cells that may be numbers other than plain ones */
-    buf_clear(&r->problem);
-    for (size_t i = 0; i < r->conditions_n; i++) {
-        const struct mr_condition *c = &query_of(r)->conditions[i];
-        struct mr_column *column = &r->columns[i];
-        enum mr_verdict verdict = MR_ROW_BAD;
-        struct mr_term number;
-        if (column->evidence.column <= line.fields) {
-            bool is_plain = is_plain_number(line, column, &number);
-            verdict = is_plain ? verdict_of(c, mr__term_compare(number, column->bound)) : test_cell(r, c, line, column);
-            if (c->is_time && c->test == MR_TEST_NUMBER && c->time.is_date && !column->type &&
-                mistakes_unit(r, c, cell_of(r, line, column)))
-                verdict = MR_ROW_BAD;
-            unseen -= is_plain || c->test != MR_TEST_NUMBER;
-        }
-        if (verdict == MR_ROW_BAD) bad = i;
-        if (verdict != MR_ROW_DROPPED) continue;
-        r->is_ambiguous = false;
-        note_dropped(r, line, i);
-        if (unseen) mr__rows_observe(r, line);
-        if ((unseen && query_of(r)->tests_numbers) || query_of(r)->missing) count_tested(r, line, false, NULL);
-        return MR_ROW_DROPPED;
-    }
-    if (bad == SIZE_MAX) return MR_ROW_KEPT;
-    if (r->problem.n == 0) explain_test(r, line, bad);
-    return MR_ROW_BAD;
 }

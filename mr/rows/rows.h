@@ -29,11 +29,12 @@ struct mr_column {
     struct buf typed_bound;     /* the value of that condition as a key */
 };
 
-/* The buffers that only rows.c uses. */
+/* What only the files that implement this header use. */
 struct mr_rows_space {
     struct buf number, filled, key;
     struct buf copied;       /* a byte of MR_COPIES bits for each column */
     struct mr_column *typed; /* for each type, unless its column was declared */
+    bool packs_formats;      /* The reducer gives each column the same type as this file does. */
 };
 
 /* The caller sets the first five fields, and keeps the offset of `place` at the current row. */
@@ -66,6 +67,9 @@ struct mr_line {
     const size_t *starts;
     size_t fields, length; /* `fields` may stop at the last declared column, while `length` covers the record */
 };
+
+static inline const struct mr_query *mr__rows_query(const struct mr_rows *r) { return r->task->format->table.query; }
+static inline bool mr__rows_read_json(const struct mr_rows *r) { return r->task->format->input == MR_IN_JSONL; }
 
 /* Counts the header, and resolves --where and --type. `side` matters only in a join. Returns 0, or -EINVAL and `why`.
  * Close the rows in either case. */
@@ -126,10 +130,28 @@ bool mr__rows_is_blank(const struct mr_rows *r, struct slice record);
 struct slice mr__rows_trim(struct mr_rows *r, struct slice record);
 /* Gives a short row its missing cells if the job has --fill-rows. The result is valid until the next call. */
 struct slice mr__rows_fill(struct mr_rows *r, struct slice record);
+/* Returns the record with the cells of --missing emptied. `applied` is NULL unless the record is the result of that
+ * selection. The result is valid until the next call. */
+struct slice mr__rows_empty_missing(struct mr_rows *r, struct slice record, const struct selection *applied);
 /* Finds the fields up to the last declared column. The result is valid until the next call. */
 struct mr_line mr__rows_divide(struct mr_rows *r, struct slice record);
-/* Returns a cell that the line has, without its quotes and after --missing. It is valid until the next call. */
-struct slice mr__rows_cell(struct mr_rows *r, struct mr_line line, const struct mr_column *column);
+
+/* Returns a cell that the line has, without its quotes. It is valid until the next call. */
+static inline struct slice mr__rows_written_cell(struct mr_rows *r, struct mr_line line, const struct mr_column *column)
+{
+    const size_t *start = &line.starts[column->evidence.column - 1];
+    struct slice cell = slice_of(line.text + start[0], start[1] - start[0] - 1);
+    return cell.n && cell.p[0] == '"' ? mr__fields_unquote(r->dialect, cell, &r->cell) : cell;
+}
+
+/* The same after --missing. */
+static inline struct slice mr__rows_cell(struct mr_rows *r, struct mr_line line, const struct mr_column *column)
+{
+    struct slice cell = mr__rows_written_cell(r, line, column);
+    return mr__is_missing(r->missing, column->evidence.column, cell) ? slice_str("") : cell;
+}
+
+/* ---- conditions.c ---- */
 
 /* Applies --where, and counts a row that it drops. A bad row has a `problem`. */
 enum mr_verdict { MR_ROW_KEPT, MR_ROW_DROPPED, MR_ROW_BAD };
@@ -138,15 +160,16 @@ enum mr_verdict mr__rows_filter(struct mr_rows *r, struct mr_line line);
 /* Counts the cells of a kept row that only --where has altered. `selection` is NULL if the mapper gets all columns. */
 void mr__rows_count_tested(struct mr_rows *r, struct mr_line line, const struct selection *selection);
 
+/* ---- values.c ---- */
+
+/* Counts a cell that a condition has read, if it is a number in another form than the plain one. */
+void mr__rows_count_number(struct mr_rows *r, const struct mr_column *column, struct slice cell);
+
 /* Takes the evidence from a row that is left out, so that leaving it out does not change how others are read. */
 void mr__rows_observe(struct mr_rows *r, struct mr_line line);
 
 /* Takes the evidence from all cells for the next job of a chain, which will not see the rows that this one drops. */
 void mr__rows_observe_copy(struct mr_rows *r, struct slice record);
-
-/* Returns the record with the cells of --missing emptied. `applied` is NULL unless the record is the result of that
- * selection. The result is valid until the next call. */
-struct slice mr__rows_empty_missing(struct mr_rows *r, struct slice record, const struct selection *applied);
 
 /* Replaces a number with its plain form, which is valid until the next call, and leaves other text alone. Returns false
  * and a `problem` if the number has no certain meaning. With `is_used`, it counts a cell that it alters. */
@@ -164,9 +187,12 @@ bool mr__rows_sort_key(struct mr_rows *r, const struct mr_type *type, struct mr_
  * call. Returns false and a `problem` if the cell does not have that type. */
 bool mr__rows_spell(struct mr_rows *r, uint32_t column, enum mr_spelling spelling, struct slice *cell,
                     struct slice rest);
-/* Appends the ranked cell of types.h for min and max. Returns false
+/* Appends the ranked cell of types.h for min and max, or packs a time into `term` unless that is NULL. Returns false
  * and a `problem` if the cell does not have the type, or if the job `adds` such cells. */
-bool mr__rows_rank(struct mr_rows *r, const struct mr_type *type, bool adds, struct mr_typed cell, struct buf *out);
+bool mr__rows_rank(struct mr_rows *r, const struct mr_type *type, bool adds, struct mr_typed cell, struct mr_term *term,
+                   struct buf *out);
+/* Reads a time that has no type, and notes its form. */
+enum mr_time_fault mr__rows_time(struct mr_rows *r, uint32_t use, struct mr_typed *cell);
 /* Appends the period of a key whose cell is not empty. `rest` is the line after it, in which the time may continue. */
 enum mr_time_fault mr__rows_period(struct mr_rows *r, const struct selection *selection, size_t key, struct slice cell,
                                    struct slice rest, struct buf *out);

@@ -19,7 +19,8 @@
 struct summary {
     struct context *context;
     const struct mr_query *query;
-    struct mr_summary_row *row; /* NULL in a reducer */
+    struct mr_summary_row *row;   /* NULL in a reducer */
+    struct mr_field_types *types; /* NULL unless it is the reducer of a job with a --type */
     struct buf line;
     bool has_printed;
     struct mr_totals totals[];
@@ -36,6 +37,7 @@ static int summary_begin(struct mr_ctx *c)
     s->context = container_of(c, struct context, pub);
     s->query = q;
     if (s->context->rows) s->row = mr__summary_row_new(q, s->context->rows, s->context->selection);
+    if (!s->row && mr__rules(s->context->c->format)->types.n) s->types = mr__field_types_new(s->context->c->format);
     buf_reserve(&s->line, 1);
     return 0;
 }
@@ -68,13 +70,12 @@ void mr__summary_row_free(struct mr_summary_row *r)
 /* Extends the text of a cell by the fields in which its time continues. The totals read it again, as one cell. */
 static enum mr_time_fault take_time(struct mr_rows *rows, uint32_t use, struct slice rest, struct buf *text)
 {
-    struct mr_time time;
-    enum mr_time_fault fault = mr__time_read(buf_slice(text), rows->dialect.separator == ' ' ? &rest : NULL, &time);
-    if (!fault) mr__forms_note_time(rows->forms, use, &time, buf_slice(text));
-    if (fault || time.taken == 0) return fault;
+    struct mr_typed cell = {.text = buf_slice(text), .rest = rest};
+    enum mr_time_fault fault = mr__rows_time(rows, use, &cell);
+    if (fault || cell.time.taken == 0) return fault;
     put_u8(text, ' ');
-    put_bytes(text, text_trim(slice_of(rest.p, time.taken)));
-    return mr__time_read(buf_slice(text), NULL, &time);
+    put_bytes(text, text_trim(slice_of(rest.p, cell.time.taken)));
+    return mr__time_read(buf_slice(text), NULL, &cell.time);
 }
 
 static bool read_value(struct mr_summary_row *r, size_t index, struct slice cell, struct slice rest)
@@ -88,7 +89,7 @@ static bool read_value(struct mr_summary_row *r, size_t index, struct slice cell
     struct mr_column *column = mr__rows_column(rows, (uint32_t)index + 1);
     const struct mr_type *type = mr__type_of(rows->types, column->evidence.column);
     if (mr__type_ranks(type))
-        return mr__rows_rank(rows, type, demand == MR_NUMBER, (struct mr_typed){.text = cell, .rest = rest},
+        return mr__rows_rank(rows, type, demand == MR_NUMBER, (struct mr_typed){.text = cell, .rest = rest}, term,
                              &r->texts[index]);
     if (type) demand = MR_NUMBER;
     if (!mr__has_date_marks(cell) && !mr__rows_number(rows, column, &cell, true)) return false;
@@ -173,7 +174,7 @@ static void print_row(struct mr_ctx *c, struct slice key, uint64_t rows)
         if (q->keys_n || f > q->figures) put_u8(&s->line, '\t');
         if (f->function == MR_ROW_COUNT)
             put_bytes(&s->line, mr__decimal(digits, (int64_t)rows));
-        else if (mr__totals_print(&s->totals[f->value], f->function, &s->line))
+        else if (mr__totals_print(&s->totals[f->value], f->function, mr__format_of_figure(s->types, q, f), &s->line))
             continue;
         else if (!mr__totals_are_mixed(&s->totals[f->value]))
             c->fail(c, "item %zu of --compute for the key '%s' " MR_CONTESTED_TEXT, (size_t)(f - q->figures) + 1,
@@ -214,6 +215,7 @@ static int summary_end(struct mr_ctx *c)
     if (s->context->line && !s->context->failed && !s->query->keys_n && !s->has_printed) print_row(c, slice_str(""), 0);
     buf_free(&s->line);
     mr__summary_row_free(s->row);
+    mr__field_types_free(s->types);
     free(s);
     c->user = NULL;
     return 0;

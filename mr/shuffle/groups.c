@@ -7,7 +7,7 @@
 #include "mr/cells/varint.h"
 #include "mr/util.h"
 
-_Static_assert(MR_TERM_TIME + MR_TIME_LAYOUTS - 1 <= GROUP_SCALE_MAX, "each layout needs a scale");
+_Static_assert(MR_TERM_FORMATTED <= GROUP_SCALE_MAX, "each layout needs a scale");
 
 #define FIRST_SLOTS 4096U
 #define SMALL_SLOTS (128U * KIB)        /* A smaller table grows fourfold. */
@@ -251,9 +251,9 @@ void mr__put_totals(const struct format *f, uint64_t rows, struct mr_totals *tot
         mr__put_varint(out, rows);
         for (size_t i = 0; i < f->table.query->values_n; i++) mr__totals_encode(out, &totals[i]);
     } else if (mr__function_of(f) != MR_MEAN) {
-        mr__totals_print(totals, mr__function_of(f), out);
+        mr__totals_print(totals, mr__function_of(f), NULL, out);
     } else if (totals->count) {
-        mr__totals_print(totals, MR_SUM, out);
+        mr__totals_print(totals, MR_SUM, NULL, out);
         put_u8(out, '/');
         put_bytes(out, mr__decimal(digits, (int64_t)totals->count));
     }

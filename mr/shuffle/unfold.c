@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "mr/job/types.h"
 #include "mr/shuffle/arena.h"
 #include "mr/shuffle/collect.h"
 #include "mr/shuffle/fold.h"
@@ -40,6 +41,7 @@ struct mr_unfold {
     const struct merge_options *space;
     const struct mr_figure *ranked; /* NULL: all groups are needed */
     int better;
+    struct mr_field_types *types; /* NULL unless it prints a summary with a --type */
     struct share *shares;
     size_t shares_n;
     uint64_t read, members;
@@ -423,20 +425,28 @@ MR_INLINE bool may_break_line(const uint64_t *g)
 
 MR_INLINE struct slice line_of(struct mr_unfold *u, const uint64_t *g, const struct mr_figure *figures, size_t count)
 {
-    uint8_t *line = u->text.p, *at = group_copy_key(line, g);
+    uint8_t *at = group_copy_key(u->text.p, g);
     for (const struct mr_figure *figure = figures; figure < figures + count; figure++) {
         struct mr_term term;
         *at++ = '\t';
-        if (mr__group_figure(&u->shape, g, figure, &term)) {
+        bool is_term = mr__group_figure(&u->shape, g, figure, &term);
+        if (is_term && term.scale != MR_TERM_FORMATTED) {
             at = put_term(at, term);
             continue;
         }
-        struct mr_totals totals = mr__group_totals(&u->shape, g, figure->value);
-        u->text.n = (size_t)(at - line);
-        mr__totals_print(&totals, figure->function, &u->text);
-        at = line + u->text.n;
+        u->text.n = (size_t)(at - u->text.p);
+        const struct mr_time_format *format = mr__format_of_figure(u->types, u->job->format.table.query, figure);
+        if (is_term && format) {
+            mr__time_format_unpack(format, term.units, &u->text);
+        } else {
+            struct mr_totals totals = mr__group_totals(&u->shape, g, figure->value);
+            mr__totals_print(&totals, figure->function, NULL, &u->text);
+            mr__totals_free(&totals);
+        }
+        buf_reserve(&u->text, count * 2 * MR_FIXED_TEXT_MAX);
+        at = u->text.p + u->text.n;
     }
-    return slice_of(line, (size_t)(at - line));
+    return slice_of(u->text.p, (size_t)(at - u->text.p));
 }
 
 bool mr__unfold_print(struct mr_unfold *u, struct sink *out)
@@ -449,6 +459,7 @@ bool mr__unfold_print(struct mr_unfold *u, struct sink *out)
     bool prints_lines = f->output == MR_OUT_LINES && !mr__writes_csv(f);
     for (size_t i = 0; i < u->shares_n; i++) is_plain &= !u->shares[i].had_twins;
     if (!is_plain) return false;
+    if (q && mr__rules(f)->types.n) u->types = mr__field_types_new(f);
     buf_reserve(&u->text, GROUP_WORDS_MAX * GROUP_WORD + figures_n * 2 * MR_FIXED_TEXT_MAX);
     for (const uint64_t *g; !out->err && (g = next_group(u));) {
         struct slice line = line_of(u, g, figures, figures_n), value = slice_after(line, group_key_bytes(g) + 1);
@@ -509,6 +520,7 @@ uint64_t mr__unfold_end(struct mr_unfold *u)
     uint64_t read = u->read;
     mr__merge_close(u->second);
     if (u->counted) unlink(u->counted);
+    mr__field_types_free(u->types);
     free(u->counted);
     free(u->spills);
     buf_free(&u->text);

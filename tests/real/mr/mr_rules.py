@@ -148,7 +148,8 @@ class Formats(Case):
         times = [datetime.datetime(1969, 1, 1) + datetime.timedelta(seconds=draw.randrange(99 * 365 * 86400))
                  for _ in range(300)]
         for form in ("%y%m%d%H%M", "%a %b %e %T %Y", "%A %-d %B %Y %-l:%M %P", "%Y-%j %R", "%c", "%D %r",
-                     "%C%y/%m/%d %k.%M", "%u %F %H%%%M"):
+                     "%C%y/%m/%d %k.%M", "%u %F %H%%%M", "%w %^a %#b %_d %Y %0l:%M %#p", "%-j %Y %_H:%-M",
+                     "%B %Ey %Od %2H %M"):
             write("in", "t\n" + "".join(f"{time:{form}}\n" for time in times))
             job = f"--header --type 't=time:{form}' --by "
             for key, printed in ("minute:t", "%FT%R"), ("t", form):
@@ -199,6 +200,35 @@ class Extremes(Case):
             job = CSV + f"--where k<k{most} --type k=text --by k --compute min:t,max:t,count:t --split-size 30K"
             self.assertEqual(self.lines(job), expected)
 
+    def test_the_first_and_last_time_with_a_type_is_printed_as_it_was_written(self):
+        draw, berlin = random.Random(4), zoneinfo.ZoneInfo("Europe/Berlin")
+        for kind, forms in (("time", ("%F %T", "%FT%TZ", "%Y/%m/%d %T")),
+                            ("time:%d.%m.%Y %T", ("%d.%m.%Y %T", "%-d.%-m.%Y %-H:%M:%S", "%d.%m.%Y  %H:%-M:%S")),
+                            ("time:%m/%d/%Y %r@Europe/Berlin@later",
+                             ("%-m/%-d/%Y %-I:%M:%S %p", "%m/%d/%Y %I:%M:%S %P")),
+                            ("time:%b %e %T.%f@2024", ("%b %e %T", "%B %d %T", "%b %e %T.50"))):
+            groups = {}
+            for n, second in enumerate(draw.sample(range(1704100000, 1729900000, 2), 3000)):
+                key, time = n % 500, datetime.datetime.fromtimestamp(second, berlin)
+                form = forms[(key if key < 400 else n // 7) % len(forms)]
+                groups.setdefault(key, []).append((second, f"{time:{form}}"))
+            write("in", "k,t\n" + "".join(f"{key},{row[n][1]}\n" for n in range(6) for key, row in groups.items()))
+            job = CSV + f"--type 't={kind}' --by k --compute min:t,max:t,count:t --split-size 20K "
+            lines = {key: f"{key} {min(row)[1]} {max(row)[1]} 6" for key, row in groups.items()}
+            self.assertEqual(self.lines(job), [lines[key] for key in sorted(groups, key=str)], kind)
+            self.assertEqual(self.lines(job + "--where k=0"), [lines[0]], kind)
+            self.assertEqual(self.lines(job + "--sort-key max_t:r --limit 1"),
+                             [lines[max(groups, key=lambda key: max(groups[key]))]], kind)
+
+    def test_a_type_by_number_in_files_with_another_order(self):
+        write("in/a", "t,k\n20240101,x\n")
+        write("in/b", "k,t\ny,02.01.2024\n")
+        self.assertEqual(self.lines(CSV + "--type 2=time:%d.%m.%Y --where t!=20240101 --compute max:t"), ["02.01.2024"])
+
+    def test_a_leap_second_is_printed_as_it_was_written(self):
+        self.gives("t\n31.12.2016 23:59:60\n", CSV + "--type 't=time:%d.%m.%Y %T' --compute max:t",
+                   "31.12.2016 23:59:60")
+
     def test_times_of_several_layouts_are_ranked_by_their_value(self):
         table = "k,t\n" + "".join(f"k{n},2024-01-{1 + n % 28:02}T10:00\n" for n in range(300)) + "z,2024-02-01\n"
         self.gives(table, CSV + "--by k --compute max:t --sort-key max_t:r --limit 1", "z 2024-02-01")
@@ -238,16 +268,31 @@ class Zones(Case):
         self.gives("d\n2024-01-01\n", CSV + "--by day:d@America/Lima", "2024-01-01 1")
         self.fails("d\n2024-01-01\n", CSV + "--by day:d@Europe/Gotham", "names 'd@Europe/Gotham'")
 
-    def test_a_bound_has_the_zone_of_its_column(self):
+    def test_a_bound_in_another_format_needs_an_offset(self):
         table = "ts,n\n31.05.2024 23:30,1\n01.06.2024 00:30,2\n01.06.2024 02:30,4\n"
-        for bound, total in (("01.06.2024 00:00", 6), ("2024-06-01", 6), ("2024-06-01 00:00", 6),
-                             ("2024-06-01T00:00Z", 4),
-                             ("2024-06-01 00:00 +02:00", 6), ("1717200000", 4)):
+        for bound, total in (("01.06.2024 00:00", 6), ("2024-06-01T00:00Z", 4), ("2024-06-01 00:00 +02:00", 6),
+                             ("1717200000", 4)):
             self.gives(table, BERLIN + f"--where 'ts>={bound}' --compute sum:n", str(total))
+        for bound in "2024-06-01", "2024-06-01 00:00", "20240601", "2024-03-31 02:30", "2024-10-27 02:30":
+            self.fails(table, BERLIN + f"--where 'ts>={bound}' --compute sum:n", "its column or in UTC")
+        self.gives(table, BERLIN.replace("Berlin", "London") + "--where ts>=2024-01-01 --compute sum:n", "7")
+
+    def test_the_advice_for_a_bound_gives_either_reading(self):
+        for number, name in enumerate(("Europe/Berlin", "America/New_York", "Asia/Kolkata", "America/St_Johns",
+                                       "Australia/Lord_Howe", "Pacific/Apia", "Asia/Kathmandu", "Europe/London",
+                                       "America/Lima", "Asia/Tokyo")):
+            zone, bound = zoneinfo.ZoneInfo(name), datetime.datetime(2024, 1 + number, 15, number, 0, number)
+            cells = [bound + datetime.timedelta(minutes=15 * n) for n in range(-60, 60)]
+            job = CSV + f"--type 'ts=time:%d.%m.%Y %T@{name}' --compute count --where "
+            self.fails("ts\n" + "".join(f"{cell:%d.%m.%Y %T}\n" for cell in cells), job + f"'ts<{bound}'", "or in UTC")
+            advice = re.search(r"write (\S+) for the first, or (\S+) for UTC", self.said).groups()
+            for value, meant in zip(advice, (zone, datetime.timezone.utc)):
+                count = sum(cell.replace(tzinfo=zone) < bound.replace(tzinfo=meant) for cell in cells)
+                self.assertEqual(self.lines(job + f"ts<{value}"), [str(count)], name)
 
     def test_a_repeated_hour_that_does_not_matter(self):
         for job, expected in (("--by month:ts --compute sum:n", "2024-10 15"),
-                              ("--where ts>=2024-01-01 --compute count", "4"),
+                              ("--where ts>=2024-01-01T00:00Z --compute count", "4"),
                               ("--by hour:ts@Europe/Berlin --then --columns 2", "1|2|1"),
                               ("--compute min:ts,max:ts", "27.10.2024 01:30 27.10.2024 03:30"),
                               ("--where n<4 --compute max:ts", "27.10.2024 02:30"),

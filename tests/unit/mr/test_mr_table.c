@@ -72,7 +72,7 @@ static void put_line(struct trial *t, struct slice key, uint64_t rows, struct mr
         if (f->function == MR_ROW_COUNT)
             buf_printf(out, "%llu", (unsigned long long)rows);
         else
-            assert_true(mr__totals_print(&totals[f->value], f->function, out));
+            assert_true(mr__totals_print(&totals[f->value], f->function, NULL, out));
     }
     put_u8(out, '\n');
     for (size_t i = 0; i < VALUES_MAX; i++) mr__totals_free(&totals[i]);

@@ -12,7 +12,7 @@ static void assert_merged_maximum(const char *first, const char *second, const c
     mr__totals_encode(&encoded, &sent);
     struct slice in = buf_slice(&encoded);
     assert_true(mr__totals_merge(&merged, &in));
-    assert_int_equal(mr__totals_print(&merged, MR_MAX, &printed), expected != NULL);
+    assert_int_equal(mr__totals_print(&merged, MR_MAX, NULL, &printed), expected != NULL);
     if (expected) assert_true(slice_eq(buf_slice(&printed), slice_str(expected)));
     mr__totals_free(&sent);
     mr__totals_free(&merged);
