@@ -131,7 +131,8 @@ void space_advise_parity(struct problems *list, const struct cluster_facts *f)
     const uint64_t live = status_or(f->nodes[f->leader].status.log_live_bytes, 0);
     if (copies_storage_members(&copies) <= BAND_K_MIN || copies.effective < 2 || (parity.on && !parity.volume_parities))
         return;
-    if (plan_minus(live, copies.parity.marked_bytes) < copies.size_bytes / 2) return;
+    /* The logs and the reserve can take more than half of a small disk. */
+    if (plan_minus(live, copies.parity.marked_bytes) < copies.size_bytes / 4) return;
     problems_extend(list, PROBLEM_CLUSTER_FULL, REMEDY_TRY_PARITY);
     problems_extend(list, PROBLEM_CLUSTER_FILLING, REMEDY_TRY_PARITY);
 }

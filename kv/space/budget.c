@@ -12,6 +12,9 @@ enum {
     BAND_BYTES_MIN = 4096,
     RESERVE_BANDS = 2, /* the open range, and a band that is settling */
     RESERVE_SEGMENTS = 3,
+    /* A disk keeps no reserve for parity unless it has both sizes. They are about equal with default segments. */
+    RESERVES_PER_DISK = 4,
+    RESERVING_DISK_MIN = 230 * MIB,
     SHORT_SEGMENTS = 4, /* With less room, writes are about to fail. */
     CRAMPED_SEGMENTS = 2,
     SPARED_DIVISOR = 16,
@@ -70,8 +73,7 @@ static bool drains_to_one(const struct budget *b)
     return false;
 }
 
-/* A full cluster can begin to code only with bands and a reserve, so it has them even while parity is off. They begin
- * with the volume, or its first write would take space that df has offered. */
+/* Bands begin with the first parity volume, even while parity is off. */
 static bool has_marks(const struct budget *b) { return b->has_parity_volume || b->marked_bytes; }
 
 /* Returns whether `auto` keeps everything on each of at least three members, as in a cluster that has no bands yet. */
@@ -102,6 +104,36 @@ static void choose_copies(struct budget *b)
                              outgrows_degraded(b));
 }
 
+/* A member of which nothing is known counts like the largest. */
+static void usual_sizes(const struct budget *b, uint64_t sizes[RAFT_PEERS_MAX])
+{
+    uint64_t largest = 0;
+    plan_for_each(m, b->eligible) sizes[m] = max_u64(b->members[m].disk_bytes, b->members[m].usual_bytes);
+    plan_for_each(m, b->eligible) largest = max_u64(largest, sizes[m]);
+    plan_for_each(m, b->eligible) sizes[m] = sizes[m] ? sizes[m] : largest;
+}
+
+static uint64_t reserve_bytes(const struct budget *b)
+{
+    return RESERVE_BANDS * b->cut_bytes + RESERVE_SEGMENTS * b->segment_bytes;
+}
+
+static bool has_members_for_parity(const struct budget *b)
+{
+    return plan_count(b->voters & ~b->witnesses) > BAND_K_MIN;
+}
+
+static bool affords_reserve(const struct budget *b)
+{
+    uint64_t sizes[RAFT_PEERS_MAX] = {0};
+    usual_sizes(b, sizes);
+    plan_for_each(m, b->eligible & b->voters)
+    {
+        if (sizes[m] < max_u64(RESERVES_PER_DISK * reserve_bytes(b), RESERVING_DISK_MIN)) return false;
+    }
+    return true;
+}
+
 static void choose_sizes(struct budget *b)
 {
     b->band_bytes = b->cut_bytes = b->band_bytes_max ? b->band_bytes_max : BUDGET_BAND_BYTES_MAX;
@@ -114,7 +146,8 @@ static void choose_sizes(struct budget *b)
         b->cut_bytes = min_u64(b->cut_bytes, max_u64(disk / BANDS_PER_WITNESS, BAND_BYTES_MIN));
     }
     b->cut_bytes = min_u64(b->cut_bytes, b->band_bytes);
-    b->reserve = b->placing ? RESERVE_BANDS * b->cut_bytes + RESERVE_SEGMENTS * b->segment_bytes : 0;
+    b->reserves = b->may_reserve && has_members_for_parity(b) && affords_reserve(b);
+    b->reserve = b->placing || b->reserves ? reserve_bytes(b) : 0;
 }
 
 void budget_derive(struct budget *b)
@@ -141,6 +174,18 @@ uint32_t budget_auto_copies(const struct budget *b)
     return kv_copies_effective(&settings, voters, storage);
 }
 
+bool budget_should_waive(const struct budget *b, uint64_t promised)
+{
+    plan_set roomy = 0;
+    plan_for_each(m, b->complete)
+    {
+        const uint64_t needed = b->assigned[m] + b->open_bytes + promised + 2 * reserve_bytes(b);
+        if (b->members[m].capacity >= needed) roomy |= plan_one(m);
+    }
+    if (has_members_for_parity(b)) return !b->may_reserve && b->eligible & ~roomy;
+    return !b->may_reserve || (b->eligible & b->complete & ~roomy && affords_reserve(b));
+}
+
 plan_set budget_find(const struct budget *b, uint64_t id)
 {
     for (unsigned m = 0; m < b->nmembers && id; m++)
@@ -153,7 +198,7 @@ plan_set budget_find(const struct budget *b, uint64_t id)
 uint64_t budget_usable(const struct budget *b, unsigned member)
 {
     bool keeps_everything = keeps_full_copies(b) && b->eligible & ~b->degraded & plan_one(member);
-    return plan_minus(b->members[member].capacity, keeps_everything ? 0 : b->reserve);
+    return plan_minus(b->members[member].capacity, keeps_everything && !b->reserves ? 0 : b->reserve);
 }
 
 uint64_t budget_room(const struct budget *b, unsigned member)
@@ -192,15 +237,6 @@ uint64_t budget_holds_coded(const struct budget *b, plan_set members, unsigned c
     uint64_t usable[RAFT_PEERS_MAX] = {0};
     plan_for_each(m, members) usable[m] = budget_usable(b, m);
     return columns * budget_bound(usable, members, budget_width(b, columns, budget_mixes(b)));
-}
-
-/* A member of which nothing is known counts like the largest. */
-static void usual_sizes(const struct budget *b, uint64_t sizes[RAFT_PEERS_MAX])
-{
-    uint64_t largest = 0;
-    plan_for_each(m, b->eligible) sizes[m] = max_u64(b->members[m].disk_bytes, b->members[m].usual_bytes);
-    plan_for_each(m, b->eligible) largest = max_u64(largest, sizes[m]);
-    plan_for_each(m, b->eligible) sizes[m] = sizes[m] ? sizes[m] : largest;
 }
 
 unsigned budget_columns(const struct budget *b)
@@ -451,6 +487,18 @@ static uint64_t reached_by_majority(const struct budget *b, const uint64_t value
     return most;
 }
 
+/* As budget_available(), where a majority of the logs limits the space. A member without a report limits nothing. */
+static uint64_t available_to_majority(const struct budget *b)
+{
+    uint64_t rooms[RAFT_PEERS_MAX] = {0};
+    plan_for_each(m, b->all)
+    {
+        const bool is_known = b->present & plan_one(m) && b->members[m].disk_bytes;
+        rooms[m] = is_known ? plan_minus(budget_usable(b, m), b->open_bytes) : LOG_CAPACITY_MAX;
+    }
+    return reached_by_majority(b, rooms, b->all);
+}
+
 struct budget_balance budget_balance(const struct budget *b)
 {
     uint64_t sizes[RAFT_PEERS_MAX] = {0}, frees[RAFT_PEERS_MAX] = {0}, rooms[RAFT_PEERS_MAX] = {0};
@@ -461,12 +509,14 @@ struct budget_balance budget_balance(const struct budget *b)
         sizes[m] = b->members[m].disk_bytes;
         columns += b->coded[m];
         frees[m] = b->members[m].free_bytes;
-        rooms[m] = plan_minus(b->members[m].capacity, b->open_bytes);
+        rooms[m] = plan_minus(budget_usable(b, m), b->open_bytes);
     }
     return (struct budget_balance){.bounded = bounded,
+                                   .reserves = b->reserves,
                                    .placing = b->placing,
                                    .waits_in_vain = budget_waits_in_vain(b),
-                                   .available = budget_available(b),
+                                   .available =
+                                       !bounded && b->reserves ? available_to_majority(b) : budget_available(b),
                                    .size = bounded ? budget_size(b) : reached_by_majority(b, sizes, b->present),
                                    .coded_bytes = b->coded_bytes,
                                    .coded_weight = min_u64(columns / max_u64(b->k, 1), b->coded_bytes),
@@ -478,7 +528,7 @@ struct budget_balance budget_balance(const struct budget *b)
 
 static uint64_t free_bytes(const struct budget_balance *b)
 {
-    return min_u64(b->placing ? UINT64_MAX : b->log_free, b->bounded ? b->available : UINT64_MAX);
+    return min_u64(b->placing ? UINT64_MAX : b->log_free, b->bounded || b->reserves ? b->available : UINT64_MAX);
 }
 
 /* The same once dead data has been compacted. A reservation takes no disk blocks, so it need not wait for that. */
@@ -496,7 +546,7 @@ uint64_t budget_compacted_room(const struct budget_balance *b) { return room_byt
 void budget_look_ahead(struct budget_balance *balance, const struct budget *b, bool data_moves)
 {
     uint64_t capacities[RAFT_PEERS_MAX] = {0};
-    plan_for_each(m, b->all) capacities[m] = b->members[m].capacity;
+    plan_for_each(m, b->all) capacities[m] = budget_usable(b, m);
     const int64_t in_the_end = evened(b);
     if (data_moves && in_the_end > 0 && plan_count(budget_takers(b)) > b->k)
         balance->available = max_u64(balance->available, (uint64_t)in_the_end);
@@ -595,7 +645,7 @@ uint64_t budget_offer(const struct budget_balance *b, struct fs_tally returning)
 
 static bool copies_fit(const struct budget_balance *b, uint64_t bytes)
 {
-    return !b->bounded || !shortage_refuses(b->available, bytes);
+    return !(b->bounded || b->reserves) || !shortage_refuses(b->available, bytes);
 }
 
 bool budget_fits(const struct budget_balance *b, uint64_t bytes)

@@ -1,7 +1,8 @@
 /* budget.h - the space budget: how much more data fits, from which df, admission, placement and the forecast follow.
  *
  * Space is counted in live bytes. A member's *room* is its capacity, less its bands and a reserve. The reserve takes
- * the data that passes through its log on the way to other members. All functions are pure. */
+ * the data that passes through its log on the way to other members, and the first columns when a full cluster begins
+ * to use parity. All functions are pure. */
 #ifndef QFS_KV_SPACE_BUDGET_H
 #define QFS_KV_SPACE_BUDGET_H
 
@@ -50,9 +51,11 @@ struct budget {
     uint64_t segment_bytes;
     uint64_t band_bytes_max; /* 0: BUDGET_BAND_BYTES_MAX */
     bool has_bands, has_parity_volume;
+    bool may_reserve; /* The reserve for parity is not waived; see budget_should_waive(). */
 
     /* budget_derive() sets the remaining fields. */
     bool placing;  /* Bands are in use, because some member need not keep everything, now or with parity. */
+    bool reserves; /* Even the members that keep everything have a reserve, so that parity can begin. */
     unsigned k;    /* the number of holders that a band should have */
     unsigned kept; /* what k would be without any drain; no member drops a copy below that number */
     unsigned min;  /* the setting, but at most the number of storage members */
@@ -67,6 +70,9 @@ void budget_set_free(struct budget *b, unsigned member, uint64_t free_bytes);
 /* Returns what settings.recorded should be. It is the number that `auto` has in effect when the cluster first has
  * three voters, and no later change of the members alters it. */
 uint32_t budget_auto_copies(const struct budget *b);
+/* Returns whether the reserve for parity should be waived. An upgrade or a third member must not make a cluster full,
+ * so the reserve begins only when there is room for it twice. `promised` is what fallocate has reserved. */
+bool budget_should_waive(const struct budget *b, uint64_t promised);
 /* Returns the set that has only this member, which is empty if there is no such member. */
 plan_set budget_find(const struct budget *b, uint64_t id);
 /* Returns the largest x for which the sum of min(space[i], x) over `members` is at least k * x. That much data fits in
@@ -126,6 +132,7 @@ struct budget_promises {
 
 struct budget_balance {
     bool bounded;       /* The number of copies limits the space. Otherwise a majority of the logs does. */
+    bool reserves;      /* as in struct budget; `available` then limits writes even if the space is not bounded */
     bool placing;       /* Bands are in use, so a full log is only a reason to wait. */
     bool waits_in_vain; /* see budget_waits_in_vain() */
     uint64_t available, size, segment_bytes;

@@ -174,9 +174,10 @@ static void code_census(struct codec c, struct census *census)
     for (unsigned m = 0; m < b->nmembers; m++) code_member(c, b, m);
     code_sets(c, b->nmembers, census->settled);
     code_sets(c, b->nmembers, census->fresh);
-    const bool has_marks = budget_mixes(b) || b->has_parity_volume || b->marked_bytes;
+    const bool has_marks = budget_mixes(b) || b->has_parity_volume || b->marked_bytes || b->may_reserve;
     if (codec_has(c, b->settings.parity.on || census_coded(census) || has_marks)) code_parity(c, census);
     if (codec_has(c, has_marks)) code_marks(c, census);
+    if (codec_has(c, b->may_reserve)) code_u8(c, b->may_reserve);
 }
 
 void census_encode(const struct census *c, struct buf *out) { ENCODE(code_census, c, out); }

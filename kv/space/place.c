@@ -229,6 +229,13 @@ static void record_volume_parities(struct kv__place *pl, const struct budget *b)
     propose(pl, kv__op_parity_record((uint8_t)voters, (uint8_t)budget_volume_parities(b)));
 }
 
+static void record_waiver(struct kv__place *pl, const struct plan *p)
+{
+    const bool waives = budget_should_waive(&p->budget, p->in->reserved_bytes);
+    if (pl->env.store->level >= LEVEL_0_15 && !pl->view->awaits_reports && waives == p->budget.may_reserve)
+        propose(pl, kv__op_reserve_record(waives));
+}
+
 static void propose_action(struct kv__place *pl, const struct plan *p, const struct plan_action *action)
 {
     struct band_members holders = {0};
@@ -272,6 +279,7 @@ static void run_round(struct timer *timer)
     mark_members(pl, &plan);
     record_auto_copies(pl, &plan.budget);
     record_volume_parities(pl, &plan.budget);
+    record_waiver(pl, &plan);
     if (!pl->env.config->manual_bands) plan_decide(&plan);
     for (uint32_t i = 0; i < plan.nactions; i++) propose_action(pl, &plan, &plan.actions[i]);
     bool is_moving = plan.waiting_bytes > 0;

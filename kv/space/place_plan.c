@@ -111,7 +111,8 @@ void plan_survey(struct plan *p, const struct plan_input *in)
                                   .segment_bytes = in->segment_bytes,
                                   .band_bytes_max = in->band_bytes_max,
                                   .has_bands = in->nbands > 0,
-                                  .has_parity_volume = in->has_parity_volume}};
+                                  .has_parity_volume = in->has_parity_volume,
+                                  .may_reserve = in->may_reserve}};
     for (size_t i = 0; i < in->nbands; i++) p->budget.marked_bytes += in->bands[i].marked;
     memcpy(p->budget.members, in->members, sizeof in->members);
     budget_derive(&p->budget);

@@ -49,7 +49,7 @@ struct plan_input {
     const struct plan_band *bands;     /* ascending */
     size_t nbands;
     uint64_t open_first, open_bytes, open_marked;
-    bool has_parity_volume;
+    bool has_parity_volume, may_reserve;
     bool is_marking;         /* A code would keep the rest of a band from being marked; see fs_is_marking(). */
     bool open_idle;          /* The open range has not grown for a while. */
     uint32_t open_s;         /* for which it has had data */

@@ -359,6 +359,7 @@ void place_view_update(struct place_view *v, const struct kv__place_env *env)
     update_bands(v, env->store);
     if (!v->knows_volumes) v->input.has_parity_volume = fs_has_parity_volume(&env->store->fs);
     v->knows_volumes = true;
+    v->input.may_reserve = env->store->level >= LEVEL_0_15 && !kv__reserve_is_waived(env->store->map);
     v->input.is_marking = fs_is_marking(&env->store->fs);
     const int64_t wall = clock_wall(env->clock);
     v->input.now_s = wall > 0 ? (uint64_t)wall / NS_PER_S : 0;

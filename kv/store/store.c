@@ -136,6 +136,9 @@ static void raise_level(struct kv__store *st, enum format_level level)
     const bool gains_indexes = st->level < LEVEL_0_12 && level >= LEVEL_0_12;
     const bool gains_options = st->level < LEVEL_0_13 && level >= LEVEL_0_13;
     const bool gains_last_rights = st->level < LEVEL_0_14 && level >= LEVEL_0_14;
+    struct fs_usage used;
+    fs_usage(&st->fs, &used);
+    if (st->level < LEVEL_0_15 && level >= LEVEL_0_15 && (used.files || st->fs.last.id)) kv__reserve_waive(st->map, true);
     kv__store_set_level(st, level);
     if (gains_last_rights) fs_snapshots_upgrade(&st->fs);
     if (gains_options) kv__exclusive_upgrade(st);

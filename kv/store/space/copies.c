@@ -4,7 +4,7 @@
 #include "kv/proto/volume_changes.h"
 #include "kv/proto/zone.h"
 
-static const uint8_t settings_key[] = {ROW_COPIES}, choice_key[] = {ROW_COPIES, 'p'};
+static const uint8_t settings_key[] = {ROW_COPIES}, choice_key[] = {ROW_COPIES, 'p'}, waiver_key[] = {ROW_COPIES, 'r'};
 
 struct kv_copies kv__copies_load(const struct omap *map)
 {
@@ -168,6 +168,21 @@ int kv__copies_exec(struct omap *map, const struct kv_op *op)
     return op->flags > 1 ? -EINVAL : mark(map, op->ino, MEMBER_DRAINING, op->flags ? MEMBER_DRAINING : 0);
 }
 
+/* ---- the reserve for parity ---- */
+
+bool kv__reserve_is_waived(const struct omap *map)
+{
+    return omap_get(map, slice_of(waiver_key, sizeof waiver_key), &(struct slice){0});
+}
+
+void kv__reserve_waive(struct omap *map, bool is_waived)
+{
+    if (is_waived)
+        omap_put(map, slice_of(waiver_key, sizeof waiver_key), slice_str(""));
+    else
+        omap_del(map, slice_of(waiver_key, sizeof waiver_key));
+}
+
 /* ---- parity for volumes without a command ---- */
 
 struct kv__parity_choice kv__parity_choice(const struct omap *map)
@@ -191,6 +206,8 @@ int kv__parity_exec(struct omap *map, const struct kv_op *op, enum format_level 
     struct kv__parity_choice choice = kv__parity_choice(map);
     struct kv_op change = *op;
     if (level < LEVEL_0_14 || (op->code == KV_COPIES_RECORD && op->len <= UINT32_MAX)) return kv__copies_exec(map, op);
+    if (level >= LEVEL_0_15 && op->code == KV_COPIES_RECORD && op->len & KV__RECORD_RESERVE)
+        return kv__reserve_waive(map, op->len & 1), 0;
     if (op->code == KV_COPIES_RECORD) {
         if (!parity.volume_parities) return -EINVAL;
         if (choice.voters) parity.volume_parities = (uint8_t)(op->len >> 32);

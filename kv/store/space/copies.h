@@ -3,6 +3,7 @@
  *     COPIES                   u32 copies, u32 min, u32 out_after_s, u32 recorded, kv_parity_encode(), and from
  *                              LEVEL_0_13 u32 volume_parities; the last three are left out if only zeros would follow
  *     COPIES 'p'               from LEVEL_0_14, struct kv__parity_choice as two bytes
+ *     COPIES 'r'               from LEVEL_0_15, empty; the reserve for parity is waived
  *     MEMBER_FLAGS  ordered id u8 flags, u32 seconds of silence, and from LEVEL_0_11 u64 capacity and u64 disk bytes;
  *                              from LEVEL_0_12, text16 zone; each is left out if only zeros would follow
  *
@@ -64,6 +65,15 @@ static inline struct kv_op kv__op_parity_record(uint8_t voters, uint8_t parities
 {
     return (struct kv_op){.code = KV_COPIES_RECORD, .len = ((uint64_t)voters << 8 | parities) << 32};
 }
+
+/* From LEVEL_0_15, the leader records the result of budget_should_waive(). An upgrade begins with the waiver. */
+#define KV__RECORD_RESERVE (UINT64_C(1) << 48)
+static inline struct kv_op kv__op_reserve_record(bool is_waived)
+{
+    return (struct kv_op){.code = KV_COPIES_RECORD, .len = KV__RECORD_RESERVE | is_waived};
+}
+bool kv__reserve_is_waived(const struct omap *map);
+void kv__reserve_waive(struct omap *map, bool is_waived);
 
 /* Executes PARITY_* or COPIES_RECORD by the rules of a level. */
 int kv__parity_exec(struct omap *map, const struct kv_op *op, enum format_level level);

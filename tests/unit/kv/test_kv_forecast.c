@@ -431,20 +431,55 @@ static void parity_for_volumes_codes_only_their_data(void **state)
 }
 
 /* The reserve is for the first columns of a full cluster, so it is set aside while parity is still off. */
-static void three_full_copies_keep_a_reserve_only_for_marks(void **state)
+static void members_that_could_begin_parity_keep_a_reserve(void **state)
 {
     static const struct {
-        bool has_parity_volume;
-        uint64_t marked_bytes, reserve;
-    } rows[] = {{false, 0, 0}, {true, 0, 5 * MIB}, {false, GIB, 5 * MIB}};
+        struct layout layout;
+        bool may_reserve, has_parity_volume;
+        uint64_t reserve;
+    } rows[] = {{{.copies = 3, .disks = {40, 40, 40}}, true, false, 5 * MIB},
+                {{.copies = 3, .disks = {40, 40, 40}}, false, false, 0},
+                {{.copies = 3, .disks = {40, 40, 40}}, false, true, 5 * MIB},
+                {{.copies = 3, .disks = {40, 40, 40, 1}, .witnesses = D}, true, false, 5 * MIB},
+                {{.copies = 3, .disks = {40, 40, 40, 1}, .witnesses = D}, false, false, 0},
+                {{.copies = 0, .disks = {40, 40}}, true, false, 0},
+                {{.copies = 0, .disks = {40}}, true, false, 0}};
     for (size_t i = 0; i < COUNT(rows); i++) {
-        struct forecast_input in =
-            input_of(&(struct layout){3, {40, 40, 40}, 0, {{A | B | C, 14}}}, (struct faults){0});
+        struct forecast_input in = input_of(&rows[i].layout, (struct faults){0});
         struct budget *b = &in.census.budget;
+        b->has_bands = false;
+        b->may_reserve = rows[i].may_reserve;
         b->has_parity_volume = rows[i].has_parity_volume;
-        b->marked_bytes = rows[i].marked_bytes;
         budget_derive(b);
-        EXPECT(budget_available(b), 26 * GIB - rows[i].reserve);
+        EXPECT(budget_available(b), 40 * GIB - rows[i].reserve);
+    }
+}
+
+static struct budget with_room(unsigned members, uint64_t room, bool may_reserve)
+{
+    const struct layout layout = {.disks = {40, members > 1 ? 40 : 0, members > 2 ? 40 : 0}};
+    struct budget b = input_of(&layout, (struct faults){0}).census.budget;
+    b.settings.copies = KV_COPIES_ALL;
+    b.has_bands = false;
+    b.open_bytes = 40 * GIB - room;
+    b.may_reserve = may_reserve;
+    budget_derive(&b);
+    return b;
+}
+
+static void the_reserve_begins_only_with_room_for_it(void **state)
+{
+    static const struct {
+        unsigned members, room, promised;
+        bool may_reserve, waives, fits;
+    } rows[] = {{3, 9, 0, false, true, true}, {3, 10, 0, false, false, true}, {3, 10, 1, false, true, true},
+                {3, 1, 0, false, true, true}, {3, 5, 0, true, false, false},  {3, 6, 0, true, false, true},
+                {2, 9, 0, true, true, true},  {2, 10, 0, true, false, true},  {1, 1, 0, true, true, true}};
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        const struct budget b = with_room(rows[i].members, (uint64_t)rows[i].room * MIB, rows[i].may_reserve);
+        const struct budget_balance balance = budget_balance(&b);
+        EXPECT(budget_should_waive(&b, (uint64_t)rows[i].promised * MIB), rows[i].waives);
+        EXPECT(budget_fits(&balance, KIB), rows[i].fits);
     }
 }
 
@@ -472,7 +507,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(parity_for_volumes_codes_only_their_data),
-        cmocka_unit_test(three_full_copies_keep_a_reserve_only_for_marks),
+        cmocka_unit_test(members_that_could_begin_parity_keep_a_reserve),
+        cmocka_unit_test(the_reserve_begins_only_with_room_for_it),
         cmocka_unit_test(mixed_bands_leave_or_return_to_copies_only_if_they_fit),
         cmocka_unit_test(budgets_the_members),
         cmocka_unit_test(snapshots_stay_only_for_a_passing_shortage),
