@@ -3,6 +3,7 @@
  * Keys stay absolute on the wire; a confined client adds its volume's path, and the nodes check it. */
 #include "kv/store/identities/confine.h"
 
+#include "base/scoped.h"
 #include "kv/lock/rows.h"
 #include "kv/pid_lock.h"
 #include "kv/proto/unscheduled.h"
@@ -147,12 +148,14 @@ static bool txn_within(struct slice root, struct slice request)
 
 static int check_keys(const struct check *k, const struct kv_op *op)
 {
-    struct buf root = {0};
+    SCOPED_BUF root = {0};
+    struct fs_attr past;
     bool within =
         fs_volume_key(k->fs, k->c->volume, &root) == 0 &&
         (op->code == KV_TXN ? txn_within(buf_slice(&root), op->data) : kv__key_within(buf_slice(&root), op->name));
-    buf_free(&root);
-    return within ? 0 : -EACCES;
+    if (!within) return -EACCES;
+    /* A key below the volume can lead into a snapshot in which the file was not in the volume. */
+    return op->code == KV_GET && kv__named_walk(k->st, op->name, &past) == 0 && check_inode(k, past.ino) ? -ENOENT : 0;
 }
 
 /* ---- leases ---- */

@@ -172,7 +172,6 @@ int kv__named_locate(const struct fs *fs, const struct fs *past, const struct kv
     return err;
 }
 
-/* A confined identity may name any key below its volume, so the result must belong to that volume. */
 static int walk_in_snapshot(const struct fs *fs, uint64_t dir, struct slice rest, struct fs_attr *out)
 {
     struct fs_snapshot snapshot;
@@ -185,7 +184,6 @@ static int walk_in_snapshot(const struct fs *fs, uint64_t dir, struct slice rest
     const bool has_directory = fs_follow_directory(fs, &past, dir, out);
     int err = has_directory ? fs_walk_from(&past, out->ino, rest, out) : -ENOENT;
     if (has_directory && err == -ENOENT && fs_snapshot_omits(fs->map, snapshot.id, out->ino)) err = -ENODATA;
-    if (!err && volume && !fs_volume_owns(fs, volume, fs_volume_of(&past, out->ino))) err = -ENOENT;
     fs_view_close(&view);
     if (!err) out->ino |= fs_snapshot_tag(snapshot.id);
     return err;

@@ -245,6 +245,20 @@ static void only_the_path_to_the_volume_is_visible(void **state)
     assert_int_equal(run(own.client, named(KV_GETATTR, own.file | fs_snapshot_tag(store()->fs.newest.id), "")), 0);
 }
 
+static void a_snapshot_from_before_the_volume_is_hidden_only_from_its_tenant(void **state)
+{
+    const struct kv_op former = op_get("teams/late/.snapshots/early/f");
+    assert_int_equal(run(admin, op_put("teams/late/f", "secret")), 0);
+    assert_int_equal(run(admin, named(KV_SNAPSHOT_CREATE, 0, "early")), 0);
+    assert_int_equal(run(admin, named(KV_UNLINK, fs_child(&store()->fs, teams, slice_str("late"), NULL), "f")), 0);
+    assert_int_equal(run(admin, named(KV_VOLUME_CREATE, teams, "late")), 0);
+    assert_int_equal(run(admin, former), 0);
+    struct kv_client *late = connect_as(ROLE_READ_WRITE, "/teams/late", 4);
+    assert_int_equal(run(late, former), -ENOENT);
+    kv_client_free(late);
+    assert_int_equal(run(own.client, op_get("teams/own/.snapshots/early/f")), 0);
+}
+
 static struct kv_op scan_from(uint64_t ino, uint64_t parent, const char *path)
 {
     struct kv_op op = aimed(KV_SNAPSHOT_SCAN, &own, 0);
@@ -530,6 +544,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(every_operation_stays_in_the_volume),
         TEST(only_the_path_to_the_volume_is_visible),
+        TEST(a_snapshot_from_before_the_volume_is_hidden_only_from_its_tenant),
         TEST(a_backup_cannot_climb_out),
         TEST(a_cursor_cannot_misplace_a_directory),
         TEST(a_backup_continues_in_a_subdirectory),
