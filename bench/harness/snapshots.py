@@ -3,7 +3,7 @@
 - `create` takes snapshots of a small and a large volume in both clusters. No figure should grow.
 - `writes` works outside the scheduled volumes. The crowded cluster should keep 0.9 of the other's speed, between the
   runs of its schedules and while they run all the time.
-- `adopt` makes directories with files volumes. The time should be linear in the files, and a small part of `cp -a`."""
+- `adopt` has clusters of its own, which adoption.py describes."""
 import argparse
 import contextlib
 import json
@@ -12,6 +12,7 @@ import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
+from . import adoption
 from .counted import processor_seconds, tree, write_archive
 from .quorumfs import Quorumfs
 from .report import markdown
@@ -79,24 +80,6 @@ def create(clusters: dict[str, Quorumfs], files: int, rounds: int) -> str:
                        for (name, volume), each in costs.items())])
 
 
-def adopt(system: Quorumfs, files: int) -> str:
-    rows = [["A directory becomes a volume", "Files", "Milliseconds", "Processor ms", "Commits"]]
-
-    def add(title: str, size: int, work: Callable[[], object]) -> None:
-        rows.append([title, f"{size:,}", *(f"{value:.0f}" for value in cost(system, work))])
-
-    small = max(2, files // 10)
-    for size in small, 10 * small:
-        write_archive(system.root / "files.tar", tree(size))
-        system.administer("restore", "-q", "--to", f"/plain{size}", system.root / "files.tar")
-        add("`volume create --parity`", size,
-            lambda: system.administer("volume", "create", f"/plain{size}", "--parity"))
-    system.administer("volume", "create", "/copy")
-    add("`cp -a` into a new volume", small,
-        lambda: run("cp", "-a", system.point / f"plain{small}", system.point / "copy"))
-    return markdown(rows)
-
-
 def rewrite(directory: Path, files: int) -> None:
     directory.mkdir(exist_ok=True)
     for n in range(files):
@@ -112,7 +95,7 @@ def writes(clusters: dict[str, Quorumfs], title: str, files: int, rounds: int) -
     return [title, f"{plain[0] / crowded[0]:.2f}", f"{plain[1] / max(crowded[1], 1):.2f}"]
 
 
-def measure(args: argparse.Namespace, root: Path, settings: Settings) -> Iterator[str]:
+def beside_schedules(args: argparse.Namespace, root: Path, settings: Settings) -> Iterator[str]:
     volumes, files = max(2, int(VOLUMES * args.scale)), max(10, int(WRITTEN_FILES * args.scale))
     rounds = args.rounds or 5
     clusters = {title: Quorumfs("default", root / name, settings)
@@ -123,8 +106,7 @@ def measure(args: argparse.Namespace, root: Path, settings: Settings) -> Iterato
             stack.enter_context(system.running())
             system.mount(system.point)
             rewrite(system.point / "other", files)
-        if {"create", "writes"} & set(args.rows):
-            schedule_volumes(crowded, volumes, daily=7)
+        schedule_volumes(crowded, volumes, daily=7)
         if "create" in args.rows:
             yield create(clusters, max(20, int(LARGE_FILES * args.scale)), rounds)
         if "writes" in args.rows:
@@ -133,5 +115,10 @@ def measure(args: argparse.Namespace, root: Path, settings: Settings) -> Iterato
             schedule_volumes(crowded, volumes, every_seconds=PERIOD_SECONDS, keep=1)
             time.sleep(PERIOD_SECONDS * min(1, args.scale))
             yield markdown([*rows, writes(clusters, f"`--every {PERIOD_SECONDS}s --keep 1`", files, 4 * rounds)])
-        if "adopt" in args.rows:
-            yield adopt(next(iter(clusters.values())), int(LARGE_FILES * args.scale))
+
+
+def measure(args: argparse.Namespace, root: Path, settings: Settings) -> Iterator[str]:
+    if {"create", "writes"} & set(args.rows):
+        yield from beside_schedules(args, root, settings)
+    if "adopt" in args.rows:
+        yield adoption.measure(root / "adoption", settings)
