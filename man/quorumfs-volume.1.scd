@@ -43,11 +43,12 @@ responds. All subcommands but *list* and *export* need the role admin. *--absolu
 *volume release* _PATH_ [*--force*]
 	Take the volume from a silent holder. *--force* also accepts the files of an unfinished rollback or restore.
 
-*volume delete* _PATH_ [*--recursive* [*--yes*] [*--force*] [*--no-undo*]]
+*volume delete* _PATH_ [*--force*] [*--recursive* [*--yes*] [*--no-undo*]]
 	Remove an empty volume that has no snapshots of its own. With *--recursive*, also delete its files and snapshots.
 	The command then asks on the terminal unless *--yes* is given. If no snapshot of the cluster has the files, *--yes*
 	also needs *--no-undo*. A volume with *--no-snapshots* is exempt from that. The command refuses a volume that has a
-	live holder, or whose service has not been stopped. A volume with locked files needs *--force*.
+	live holder, or whose service has not been stopped. A volume with locked files needs *--force*. So does one with
+	*--no-standby* after a promotion, because the former source stops copying rather than lose its files there.
 
 *volume rollback* _PATH_ _NAME_ [*--dry-run*] [*--force*] [*--no-undo*] [*--no-verify*]
 	Return a volume to a snapshot, as *undelete --replace --from* _NAME_ does. *--force* is needed if the volume was

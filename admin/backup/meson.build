@@ -36,7 +36,6 @@ backup_sources = files(
   'undelete/cluster_history.c',
   'undelete/copied_volumes.c',
   'undelete/copier.c',
-  'undelete/copier_borders.c',
   'undelete/copier_drafts.c',
   'undelete/copier_guards.c',
   'undelete/copier_links.c',

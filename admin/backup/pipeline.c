@@ -20,11 +20,11 @@ enum { TEMPORARY_BYTES = sizeof ".quorumfs-0123456789abcdef.partial" };
 
 enum kind { UNTRACKED, UNKNOWN_TYPE, DIRECTORY, NO_DIRECTORY, REMOVED };
 
-/* The rest of a COPY_RANGE whose data the file may not share. Files take turns, which bounds the memory. */
+/* The rest of a COPY_RANGE whose data the file may not share. */
 struct byte_copy {
-    struct byte_copy *next;
-    struct backup__inode *file;
+    struct list link; /* pipeline.byte_copies, while it has data to read */
     uint64_t source, off, data_end, end;
+    unsigned reads; /* in flight */
 };
 
 struct backup__inode {
@@ -42,6 +42,7 @@ struct backup__inode {
     struct buf name;
     bool replaces, ended;
     struct backup__saved replaced;
+    struct byte_copy copy;
     /* These are for tracked paths. */
     struct backup__path_key key;
     enum kind kind;
@@ -97,6 +98,9 @@ int backup__restore_failed(struct backup_job *job, int err, const char *path)
         cause = "Disk quota exceeded; free space, or raise the limit that `quorumfs quota list` shows, with "
                 "`quorumfs quota set` or `quorumfs volume set`";
     if ((err == -EEXIST || err == -ENOTEMPTY) && job->snapshot) cause = "another program has created files there";
+    if (err == -EIO && job->snapshot)
+        cause = "its data has to be copied across the border of a volume with parity, but is unreadable; see "
+                "`quorumfs status`, or restore the other paths by name";
     if (err == -EXDEV && job->snapshot) cause = "a volume has been created or deleted there meanwhile";
     if (err == -ESTALE && job->snapshot) cause = "the snapshot has been deleted";
     return backup_fail(job, err, "cannot restore " PATH_FORMAT ": %s", path[0] ? path : ".", cause);
@@ -262,7 +266,7 @@ static void submit(struct change model, const struct kv_op *op)
     struct change *change = xmalloc(sizeof *change);
     *change = model;
     change->call.op.code = op->code;
-    change->bytes = op->data.n + op->name.n + op->name2.n;
+    change->bytes = op->code == KV_READ ? op->len : op->data.n + op->name.n + op->name2.n;
     list_init(&change->link);
     list_init(&change->waiting);
     backup__inode_hold(inode);
@@ -388,67 +392,58 @@ static void on_copied(struct backup__inode *inode, struct kv_op rest, uint64_t c
     inode->busy = false;
     rest.off2 = rest.off += copied;
     rest.len -= copied;
-    if (rest.len && !copied) backup__restore_failed(inode->pipeline->job, -EIO, inode->path);
+    if (rest.len && !copied) backup__restore_failed(inode->pipeline->job, QE_FRAME, inode->path);
     if (rest.len) submit((struct change){.inode = inode, .order = AT_ONCE}, &rest);
 }
 
-/* ---- data that has the parity mark, although its file was outside the parity volumes ---- */
+/* ---- data that cannot be shared across the border of a volume with parity ---- */
 
-static void end_byte_copy(struct backup__pipeline *p)
+static void submit_at_once(struct backup__inode *file, struct kv_op op)
 {
-    struct byte_copy *b = p->byte_copies;
-    p->byte_copies = b->next;
-    backup__inode_release(b->file);
-    free(b);
+    submit((struct change){.inode = file, .order = AT_ONCE}, &op);
 }
 
-static void continue_byte_copy(struct backup__pipeline *p)
+static void end_byte_copy_if_done(struct backup__inode *file)
 {
-    for (struct byte_copy *b; (b = p->byte_copies); end_byte_copy(p)) {
-        const struct change model = {.inode = b->file, .order = AT_ONCE};
-        const struct kv_op next = {.code = b->off < b->data_end ? KV_READ : KV_SEEK,
-                                   .ino = b->source,
-                                   .off = b->off,
-                                   .len = min_u64(b->data_end - b->off, RESTORE_WRITE_BYTES)};
-        if (b->off < b->end) return submit(model, &next);
-        submit(model, &(struct kv_op){.code = KV_SETATTR, .flags = FS_SET_SIZE, .len = b->end});
-        b->file->busy = false;
-    }
+    if (file->copy.off < file->copy.end || file->copy.reads) return;
+    submit_at_once(file, (struct kv_op){.code = KV_SETATTR, .flags = FS_SET_SIZE, .len = file->copy.end});
+    file->busy = false;
+}
+
+static void seek_data(struct backup__inode *file)
+{
+    const struct byte_copy *b = &file->copy;
+    if (b->off < b->end) submit_at_once(file, (struct kv_op){.code = KV_SEEK, .ino = b->source, .off = b->off});
 }
 
 static void begin_byte_copy(struct backup__inode *file, const struct kv_op *copy)
 {
-    struct backup__pipeline *p = file->pipeline;
-    struct byte_copy *b = xmalloc(sizeof *b), **place = p->byte_copies ? &p->byte_copies->next : &p->byte_copies;
-    *b = (struct byte_copy){
-        .file = backup__inode_hold(file), .source = copy->ino, .off = copy->off, .end = copy->off + copy->len};
-    b->next = *place;
-    *place = b;
-    if (b == p->byte_copies) continue_byte_copy(p);
+    file->copy = (struct byte_copy){.source = copy->ino, .off = copy->off, .end = copy->off + copy->len};
+    seek_data(file);
 }
 
-/* Each range of data takes a search for its start, one for its end, and its reads. Holes stay holes. */
-static void on_bytes(const struct change *change, const struct kv_reply *reply)
+/* Each range of data takes a search for its start, and one for its end. Holes stay holes. */
+static void on_seek(struct backup__inode *file, bool is_end, const struct kv_reply *reply)
 {
-    const struct kv_op *op = &change->call.op;
-    const struct change model = {.inode = change->inode, .order = AT_ONCE};
-    struct byte_copy *b = change->inode->pipeline->byte_copies;
-    if (!b || b->file != change->inode) return; /* It is an ordinary write. */
-    if (op->code == KV_READ) {
-        if (reply->data.n != op->len) return (void)backup__restore_failed(b->file->pipeline->job, -EIO, b->file->path);
-        return submit(model, &(struct kv_op){.code = KV_WRITE, .off = op->off, .data = reply->data});
-    }
-    if (op->code == KV_WRITE) {
-        b->off += change->bytes;
-    } else if (op->flags & FS_SEEK_HOLE) {
+    struct byte_copy *b = &file->copy;
+    if (is_end) {
         b->data_end = min_u64(reply->off, b->end);
+        list_push_back(&file->pipeline->byte_copies, &backup__inode_hold(file)->copy.link);
     } else if (reply->status == -ENXIO) {
         b->off = b->end;
+        end_byte_copy_if_done(file);
     } else {
         b->off = reply->off;
-        return submit(model, &(struct kv_op){.code = KV_SEEK, .ino = b->source, .off = b->off, .flags = FS_SEEK_HOLE});
+        submit_at_once(file, (struct kv_op){.code = KV_SEEK, .ino = b->source, .off = b->off, .flags = FS_SEEK_HOLE});
     }
-    continue_byte_copy(change->inode->pipeline);
+}
+
+static void on_read(struct backup__inode *file, const struct kv_op *read, struct slice data)
+{
+    if (data.n != read->len) return (void)backup__restore_failed(file->pipeline->job, -EIO, file->path);
+    submit_at_once(file, (struct kv_op){.code = KV_WRITE, .off = read->off, .data = data});
+    file->copy.reads--;
+    end_byte_copy_if_done(file);
 }
 
 /* ---- other replies ---- */
@@ -514,7 +509,8 @@ static void follow_up(const struct change *change, const struct kv_reply *reply)
     if (code == KV_LOOKUP && reply->status < 0) make_implied(change->inode, change->entry);
     if (code == KV_COPY_RANGE && reply->status >= 0) on_copied(change->inode, change->call.op, reply->off);
     if (code == KV_COPY_RANGE && reply->status < 0) begin_byte_copy(change->inode, &change->call.op);
-    if (code == KV_SEEK || code == KV_READ || code == KV_WRITE) on_bytes(change, reply);
+    if (code == KV_SEEK) on_seek(change->inode, change->call.op.flags & FS_SEEK_HOLE, reply);
+    if (code == KV_READ) on_read(change->inode, &change->call.op, reply->data);
     if (code == KV_LISTXATTR) on_listed(change->inode, reply->data);
 }
 
@@ -537,13 +533,38 @@ static void on_reply(struct kv_call *call, const struct kv_reply *reply)
 
 /* ---- submitting ---- */
 
+static void pace(struct backup_job *job, uint64_t bytes)
+{
+    if (bytes > job->unpaced_bytes) job->unpaced_bytes = backup__await_coding(job);
+    job->unpaced_bytes -= min_u64(job->unpaced_bytes, bytes);
+}
+
+/* Changes that wait for a copy also count as unanswered bytes, so one read is always allowed. */
+static void start_reads(struct backup__pipeline *p)
+{
+    while (!list_empty(&p->byte_copies) && (p->unanswered.bytes < BYTES_MAX || list_empty(&p->sent)) && !p->job->err) {
+        struct backup__inode *file = container_of(p->byte_copies.next, struct backup__inode, copy.link);
+        struct byte_copy *b = &file->copy;
+        const uint64_t len = min_u64(b->data_end - b->off, RESTORE_WRITE_BYTES);
+        pace(p->job, len);
+        submit_at_once(file, (struct kv_op){.code = KV_READ, .ino = b->source, .off = b->off, .len = len});
+        b->reads++;
+        b->off += len;
+        if (b->off < b->data_end) continue;
+        list_remove(&b->link);
+        seek_data(file);
+        backup__inode_release(file);
+    }
+}
+
 /* Waits until the pipeline has at most so many changes, and room for data. */
 static void wait_for(struct backup__pipeline *p, size_t changes)
 {
     p->gathers = false;
     while (!list_empty(&p->gathered) && !p->job->err)
         transmit(container_of(p->gathered.next, struct change, link), NULL);
-    while ((p->unanswered.files > changes || p->unanswered.bytes >= BYTES_MAX) && !p->job->err)
+    for (start_reads(p); (p->unanswered.files > changes || p->unanswered.bytes >= BYTES_MAX) && !p->job->err;
+         start_reads(p))
         io_loop_run(p->job->loop);
 }
 
@@ -551,8 +572,7 @@ static void admit(struct change model, const struct kv_op *op)
 {
     struct backup__pipeline *p = model.inode->pipeline;
     if (op->data.n + op->name.n + op->name2.n > KV_DATA_MAX) backup__restore_failed(p->job, -E2BIG, model.inode->path);
-    if (op->data.n > p->job->unpaced_bytes) p->job->unpaced_bytes = backup__await_coding(p->job);
-    p->job->unpaced_bytes -= min_u64(p->job->unpaced_bytes, op->data.n);
+    pace(p->job, op->data.n);
     if (p->unanswered.files >= CHANGES_MAX || p->unanswered.bytes >= BYTES_MAX)
         wait_for(p, p->gathers ? CHANGES_MAX / 2 : CHANGES_MAX - 1);
     submit(model, op);
@@ -727,6 +747,7 @@ void backup__pipeline_init(struct backup__pipeline *p, struct backup_job *job, b
     list_init(&p->sent);
     list_init(&p->held);
     list_init(&p->gathered);
+    list_init(&p->byte_copies);
 }
 
 void backup__pipeline_gather(struct backup__pipeline *p) { p->gathers = true; }
@@ -738,7 +759,8 @@ int backup__pipeline_drain(struct backup__pipeline *p)
     for (struct list *link; (link = list_pop_front(&p->held));) free_change(container_of(link, struct change, link));
     for (struct list *link; (link = list_pop_front(&p->gathered));)
         free_change(container_of(link, struct change, link));
-    while (p->byte_copies) end_byte_copy(p);
+    for (struct list *link; (link = list_pop_front(&p->byte_copies));)
+        backup__inode_release(container_of(link, struct backup__inode, copy.link));
     return p->job->err;
 }
 

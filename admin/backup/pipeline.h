@@ -18,7 +18,7 @@
 struct backup__pipeline {
     struct backup_job *job;
     struct list sent, held, gathered;
-    struct byte_copy *byte_copies; /* Only the first one runs. */
+    struct list byte_copies; /* the files whose next data is to be read from a snapshot */
     bool gathers;
     struct omap *paths;          /* from a struct backup__path_key to the latest inode there; NULL: it tracks none */
     struct fs_amount unanswered; /* the changes that have been submitted; each counts as a file */

@@ -58,7 +58,7 @@ void backup__replacing_admit(struct backup__replacing *r, const struct backup__r
     struct slice origin;
     if (is_backup && is_top && !reader->repeated) note_top(r, reader);
     if (is_top && reader->omitted)
-        r->gap = "lacks the files of the volume; it is from a scheduled snapshot that omits them";
+        r->gap = "lacks the files of the volume; it is from a scheduled snapshot or a standby that omits them";
     if (!is_top && r->gap == no_members) r->gap = NULL;
     if (reader->partial)
         backup_fail(r->job, -ENODATA,

@@ -53,27 +53,41 @@ int scope_look_up(struct scope *s, const char *path, uint64_t *ino)
     return err;
 }
 
+int scope_find_entry(struct cli_client *client, uint64_t timeout_ms, uint64_t dir, scope_entry_fn *visit, void *ctx)
+{
+    SCOPED_BUF page = {0}, after = {0};
+    struct fs_attr attr;
+    struct slice name;
+    for (struct kv_reply reply = {0}; reply.off != 1; buf_clear(&page)) {
+        const struct kv_op op = {.code = KV_READDIR, .ino = dir, .len = PAGE_BYTES, .name = buf_slice(&after)};
+        const int err = cli_call(client, &op, timeout_ms, &reply, &page);
+        if (err < 0 || !page.n) return err < 0 ? err : 0;
+        for (struct reader in = reader_of(buf_slice(&page)); kv_dirent_next(&in, &name, &attr);) {
+            buf_clear(&after);
+            put_bytes(&after, name);
+            if (visit(ctx, name, &attr)) return 1;
+        }
+    }
+    return 0;
+}
+
+struct name_search {
+    uint64_t ino;
+    struct buf *name;
+};
+
+static bool take_name(void *search, struct slice name, const struct fs_attr *attr)
+{
+    const struct name_search *s = search;
+    if (attr->ino == s->ino) put_bytes(s->name, name);
+    return attr->ino == s->ino;
+}
+
 static int find_name(struct scope *s, uint64_t parent, uint64_t ino, struct buf *name)
 {
-    struct buf page = {0};
-    int err = -EAGAIN;
     buf_clear(name);
-    while (err == -EAGAIN) {
-        struct kv_op op = {.code = KV_READDIR, .ino = parent, .len = PAGE_BYTES, .name = buf_slice(name)};
-        struct kv_reply reply;
-        struct fs_attr attr = {0};
-        buf_clear(&page);
-        err = call(s, op, &reply, &page);
-        if (err < 0) break;
-        struct reader entries = reader_of(buf_slice(&page));
-        for (struct slice entry; attr.ino != ino && kv_dirent_next(&entries, &entry, &attr);) {
-            buf_clear(name);
-            put_bytes(name, entry);
-        }
-        err = attr.ino == ino ? 0 : reply.off == 1 || !attr.ino ? -ENOENT : -EAGAIN;
-    }
-    buf_free(&page);
-    return err;
+    const int found = scope_find_entry(s->client, s->timeout_ms, parent, take_name, &(struct name_search){ino, name});
+    return found > 0 ? 0 : found ? found : -ENOENT;
 }
 
 int scope_path_of(struct scope *s, uint64_t ino, char out[PATH_MAX])

@@ -57,4 +57,8 @@ int scope_split_snapshot(struct scope *s, const char *path, char name[FS_NAME_MA
 /* Fails if creating the path would hide that directory. */
 int scope_refuse_snapshots(struct scope *s, const char *path);
 
+/* Calls `visit` for the entries of a directory until it returns true. Returns 1 if it did, 0 if not, or an error. */
+typedef bool scope_entry_fn(void *ctx, struct slice name, const struct fs_attr *attr);
+int scope_find_entry(struct cli_client *client, uint64_t timeout_ms, uint64_t dir, scope_entry_fn *visit, void *ctx);
+
 #endif

@@ -247,10 +247,12 @@ static int report_omitted(const struct backup_job *job)
 
 static int report_omitted_volumes(const struct backup_job *job)
 {
-    return fail(EXIT_PARTIAL,
-                "the backup lacks %s that scheduled snapshots omit, and is otherwise intact; a backup of the current "
-                "tree, or of a snapshot from `quorumfs snapshot create`, has everything",
-                counted(job->omitted, "volume", "volumes").text);
+    return fail(
+        EXIT_PARTIAL,
+        "the backup lacks the files of %s, and is otherwise intact. For a volume with --no-standby, back up the "
+        "site that has written its files. For one with --no-scheduled-snapshots, back up the current tree, or "
+        "a snapshot from `quorumfs snapshot create`",
+        counted(job->omitted, "volume", "volumes").text);
 }
 
 static int report_unfinished(const struct backup_job *job)

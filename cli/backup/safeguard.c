@@ -9,9 +9,8 @@
 #include "cli/backup/catalog.h"
 #include "kv/proto/unscheduled.h"
 #include "kv/proto/service.h"
+#include "kv/proto/standby.h"
 #include "util/text.h"
-
-enum { PAGE_BYTES = 16 * KIB };
 
 /* ---- services ---- */
 
@@ -43,31 +42,49 @@ int safeguard_path(struct cli_client *client, uint64_t timeout_ms, const char *p
     return job.err == -ETIMEDOUT ? catalog_job_failed(&job, client) : 0;
 }
 
+/* ---- the other site ---- */
+
+/* A promoted cluster remembers its last copy. */
+int safeguard_other_site(struct volumes *v, const char *path)
+{
+    SCOPED_BUF entry = {0}, reply = {0};
+    struct kv_volume found;
+    struct kv_site_status site;
+    struct kv_reply root;
+    if (volumes_fetch_one(v, path, &entry, &found) || !found.volume.no_standby) return 0;
+    const struct kv_op attributes = {.code = KV_GETATTR, .ino = found.volume.id};
+    int err = cli_call(&v->client, &attributes, v->timeout_ms, &root, NULL);
+    if (!err) err = cli_call(&v->client, &(struct kv_op){.code = KV_STANDBY_STATUS}, v->timeout_ms, NULL, &reply);
+    if (err) return catalog_failed(err, "look for another site");
+    struct reader in = reader_of(buf_slice(&reply));
+    kv_site_status_decode(&in, &site);
+    const struct kv_snapshot_ref copied = site.state.progress.origin;
+    if (site.state.role != KV_SITE_PRIMARY || !copied.id || root.attr.btime > copied.time) return 0;
+    return fail(EXIT_FAILED,
+                "nothing was deleted, because %s has --no-standby, and the former source may have files of its own "
+                "there. As a standby, it would stop copying rather than lose them. Add --force if that site is gone, "
+                "or if `quorumfs volume list` shows no files there",
+                text_show(slice_str(path)).text);
+}
+
 /* ---- the way back ---- */
+
+static bool is_file_else_push(void *pending, struct slice name, const struct fs_attr *attr)
+{
+    if (S_ISDIR(attr->mode)) put_u64(pending, attr->ino);
+    return !S_ISDIR(attr->mode);
+}
 
 int safeguard_has_file(struct cli_client *client, uint64_t timeout_ms, uint64_t directory)
 {
-    SCOPED_BUF pending = {0}, page = {0}, after = {0};
-    struct kv_reply reply;
-    struct fs_attr attr;
-    for (put_u64(&pending, directory); pending.n; buf_clear(&page)) {
+    SCOPED_BUF pending = {0};
+    int found = 0;
+    for (put_u64(&pending, directory); pending.n && !found;) {
         pending.n -= sizeof directory;
-        const struct kv_op op = {
-            .code = KV_READDIR, .ino = load_u64(pending.p + pending.n), .len = PAGE_BYTES, .name = buf_slice(&after)};
-        const int err = cli_call(client, &op, timeout_ms, &reply, &page);
-        if (err < 0 && err != -ENOENT && err != -ESTALE) return err;
-        struct reader in = reader_of(buf_slice(&page));
-        struct slice last = {0};
-        for (struct slice name; kv_dirent_next(&in, &name, &attr); last = name) {
-            if (!S_ISDIR(attr.mode)) return 1;
-            put_u64(&pending, attr.ino);
-        }
-        buf_clear(&after);
-        if (!last.n || reply.off == 1) continue;
-        put_bytes(&after, last);
-        put_u64(&pending, op.ino); /* Its next page comes first. */
+        found = scope_find_entry(client, timeout_ms, load_u64(pending.p + pending.n), is_file_else_push, &pending);
+        if (found == -ENOENT || found == -ESTALE) found = 0;
     }
-    return 0;
+    return found;
 }
 
 /* Returns 1, 0 or an error. */

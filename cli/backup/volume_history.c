@@ -261,6 +261,7 @@ int volume_delete_recursively(const struct history_request *q)
     uint32_t snapshots;
     int code = examine_volume(q, &volume, &snapshots);
     if (!code) code = safeguard_volume(client, q->volumes->timeout_ms, volume.id);
+    if (!code && !q->force) code = safeguard_other_site(q->volumes, q->path);
     if (!code) code = confirm_deletion(q, &volume, snapshots);
     if (!code && !q->yes) code = safeguard_volume(client, q->volumes->timeout_ms, volume.id); /* Time has passed. */
     if (code) return code;

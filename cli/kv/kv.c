@@ -131,7 +131,7 @@ int kv_explain(struct slice key, int status, bool changed)
         return fail(EXIT_FAILED, "this key is too long: it has %zu bytes and its longest part %zu; a key has at most %u bytes, and a part %u", key.n,
                     longest_part(key), FS_KEY_MAX, FS_NAME_MAX);
     case -ENODATA:
-        return fail(EXIT_FAILED, "%.*s: this scheduled snapshot omits a volume that may have such keys; use a copy or a manual snapshot", n, k);
+        return fail(EXIT_FAILED, "%.*s: this snapshot omits a volume that may have such keys; use a manual snapshot of the site that has written them", n, k);
     case -EFBIG:
         return fail(EXIT_FAILED, "%.*s is larger than 4 MiB: read it through a mount", n, k);
     case -EBUSY:

@@ -18,5 +18,6 @@ struct protection_request {
 int protection_create(const struct protection_request *request, const struct fs_volume_settings *wants);
 int protection_set(const struct protection_request *request, const struct fs_volume_settings *has,
                    const struct fs_volume_settings *wants);
+bool protection_is_adopting(struct volumes *v, uint64_t dir);
 
 #endif

@@ -6,12 +6,14 @@
 #include "base/scoped.h"
 #include "fs/accounts/adoption_row.h"
 #include "fs/accounts/quota.h"
+#include "fs/data/extent.h"
 #include "fs/data/parity_mark.h"
+#include "fs/data/payload.h"
 #include "fs/dirent.h"
 #include "fs/snapshots/omitted.h"
 #include "fs/snapshots/unsent.h"
 
-enum { CHECK_ROWS = 4096, MOVE_ROWS = 1024, XATTR_BYTES_PER_ROW = 64 };
+enum { CHECK_ROWS = 4096, MOVE_ROWS = 1024, XATTR_BYTES_PER_ROW = 64, ROWS_PER_EXTENT = 4 };
 
 #define ADVICE "it is still becoming a volume, which finishes by itself"
 
@@ -102,7 +104,7 @@ static void examine(struct walk *w, const struct inode *n)
 {
     struct fs_survey *at = w->at;
     bool is_first = true;
-    if (n->volume)
+    if (n->volume != (at->is_volume ? at->root : 0))
         at->obstacle = FS_INNER_VOLUME;
     else if (fs__has_further_names(n) && has_outer_link(w, n, &is_first))
         at->obstacle = FS_OUTER_LINK;
@@ -111,12 +113,36 @@ static void examine(struct walk *w, const struct inode *n)
     if (!is_first || n->a.ino == at->root) return;
     at->used.bytes += fs__charged_bytes(w->fs->map, n);
     at->used.files++;
+    if (at->counts_data && fs__is_regular(n)) at->file = n->a.ino;
+}
+
+static void count_extent(struct walk *w)
+{
+    struct fs_survey *at = w->at;
+    struct inode n;
+    struct extent_iter it;
+    struct extent e;
+    w->work += ROWS_PER_EXTENT;
+    if (fs__regular_get(w->fs->map, at->file, &n) || fs__extent_first(&it, w->fs->map, n.contents, at->off, &e) <= 0) {
+        at->file = at->off = 0;
+        return;
+    }
+    at->off = fs__extent_end(&e);
+    if (!fs__extent_in_log(&e) || fs_is_marked(w->fs, e.loc)) return;
+    if (fs__payload_may_mark(w->fs, e.loc, fs__extent_stored(&e)))
+        at->markable_bytes += fs__extent_stored(&e);
+    else
+        at->left_bytes += e.len;
 }
 
 /* `is_cached` may be NULL. */
 static int check_page(struct walk *w, fs_is_cached_fn *is_cached, void *ctx)
 {
     while (!w->at->has_ended && w->work < CHECK_ROWS) {
+        if (w->at->file) {
+            count_extent(w);
+            continue;
+        }
         const struct fs_survey before = *w->at;
         struct inode n;
         const int got = advance(w, &n);
@@ -135,6 +161,8 @@ static int check_page(struct walk *w, fs_is_cached_fn *is_cached, void *ctx)
 static void code_survey(struct codec c, struct fs_survey *s)
 {
     code_u64(c, s->root);
+    code_u8(c, s->is_volume);
+    code_u8(c, s->counts_data);
     code_u64(c, s->dir);
     code_u8(c, s->name_bytes);
     code_array(c, s->name);
@@ -143,6 +171,10 @@ static void code_survey(struct codec c, struct fs_survey *s)
     code_u64(c, s->culprit);
     code_u64(c, s->used.bytes);
     code_u64(c, s->used.files);
+    code_u64(c, s->file);
+    code_u64(c, s->off);
+    code_u64(c, s->markable_bytes);
+    code_u64(c, s->left_bytes);
 }
 
 void fs_survey_encode(const struct fs_survey *survey, struct buf *out) { ENCODE(code_survey, survey, out); }
@@ -192,18 +224,24 @@ static bool is_valid(const struct fs_volume_settings *s)
            max_u64(s->account.retained, max_u64(s->volume.limit.bytes, s->volume.limit.files)) <= FS_SIZE_MAX;
 }
 
+int fs_adoption_refusal(const struct fs *fs, uint64_t dir)
+{
+    struct inode root;
+    const int err = fs__dir_get(fs->map, dir, &root);
+    if (err) return err;
+    if (root.volume) return fs__is_volume_root(&root) ? -EEXIST : -EXDEV;
+    return fs__has_too_many_volumes(fs) ? -EMLINK : 0;
+}
+
 /* Older snapshots have the files, so a volume without snapshots cannot get them. */
 int fs_adoption_begin(struct fs *fs, const struct fs_volume_settings *settings)
 {
     const uint64_t id = settings->volume.id, running = fs_adoption_root(fs);
-    struct inode root;
     check(fs->level >= LEVEL_0_15);
     if (running) return running == id ? -EALREADY : -EBUSY;
-    const int err = id == FS_ROOT_INO || !is_valid(settings) ? -EINVAL : fs__dir_get(fs->map, id, &root);
+    const int err = id == FS_ROOT_INO || !is_valid(settings) ? -EINVAL : fs_adoption_refusal(fs, id);
     if (err) return err;
-    if (root.volume) return fs__is_volume_root(&root) ? -EEXIST : -EXDEV;
     if (settings->volume.no_snapshots) return -ENOTEMPTY;
-    if (fs__has_too_many_volumes(fs)) return -EMLINK;
     save(fs, &(struct adoption){.at.root = id, .settings = *settings});
     return 0;
 }

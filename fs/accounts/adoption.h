@@ -20,15 +20,19 @@
 
 enum fs_obstacle { FS_NO_OBSTACLE, FS_INNER_VOLUME, FS_OUTER_LINK };
 
-/* A walk of a tree that counts its files, and stops at an obstacle. To begin, set only `root`. */
+/* A walk of a tree that counts its files, and stops at an obstacle. To begin, set only the first three. */
 struct fs_survey {
     uint64_t root;
-    uint64_t dir; /* It continues after `name` in this directory. */
+    bool is_volume;   /* The root is one already. */
+    bool counts_data; /* It foresees a pass of fs/data/parity_mark.h. */
+    uint64_t dir;     /* It continues after `name` in this directory. */
     uint8_t name[FS_NAME_MAX], name_bytes;
     bool has_ended;
     enum fs_obstacle obstacle;
     uint64_t culprit;      /* the inode of the obstacle */
     struct fs_amount used; /* as the volume would count it */
+    uint64_t file, off;    /* the next extent to count, unless the file is 0 */
+    uint64_t markable_bytes, left_bytes;
 };
 void fs_survey_encode(const struct fs_survey *survey, struct buf *out);
 bool fs_survey_decode(struct reader *in, struct fs_survey *out);
@@ -39,6 +43,8 @@ int fs_survey_page(const struct fs *fs, struct fs_survey *survey);
 
 /* Returns the directory that is being adopted, or 0. */
 uint64_t fs_adoption_root(const struct fs *fs);
+/* Returns EEXIST, EXDEV or EMLINK as fs_volume_create() would for this directory, or 0. */
+int fs_adoption_refusal(const struct fs *fs, uint64_t dir);
 /* `settings->volume.id` is the directory. Fails with the errors of fs_volume_create(), with EALREADY if this adoption
  * has begun, and with EBUSY if another has. */
 int fs_adoption_begin(struct fs *fs, const struct fs_volume_settings *settings);

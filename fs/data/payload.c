@@ -264,9 +264,13 @@ void fs__payload_add(struct fs *fs, struct fs_loc loc, uint32_t len, int64_t ste
 
 void fs__payload_release(struct fs *fs, struct fs_loc loc, uint32_t len) { adjust(fs, loc, len, -1, false, false); }
 
-static bool may_mark(const struct fs *fs, const struct runs *rows, uint64_t lo, uint64_t hi)
+/* Loads the runs around the range into `rows`. */
+static bool may_mark(const struct fs *fs, struct fs_loc loc, uint32_t len, struct runs *rows)
 {
+    const uint64_t lo = loc.off, hi = lo + len;
     bool has_past = fs_pin_newest(fs) != 0, continues = false;
+    if (fs->is_striped && fs->is_striped(fs->map, loc.index, true)) return false;
+    if (runs_load(fs->map, loc.index, lo, hi, rows)) return false;
     for (const struct run *x = rows->v; x < rows->v + rows->n; x++) {
         const bool is_inside = x->lo < hi && x->hi > lo;
         if (is_inside && (x->marked || x->refs % REFERENCE_SAVED != 1)) return false;
@@ -276,14 +280,22 @@ static bool may_mark(const struct fs *fs, const struct runs *rows, uint64_t lo, 
     return !has_past || !continues;
 }
 
+bool fs__payload_may_mark(const struct fs *fs, struct fs_loc loc, uint32_t len)
+{
+    struct runs rows;
+    runs_init(&rows);
+    const bool marks = may_mark(fs, loc, len, &rows);
+    runs_free(&rows);
+    return marks;
+}
+
 bool fs__payload_mark(struct fs *fs, struct fs_loc loc, uint32_t len)
 {
     struct adjust a = {.fs = fs, .index = loc.index, .lo = loc.off, .hi = (uint64_t)loc.off + len};
     struct runs rows;
-    if (fs->is_striped && fs->is_striped(fs->map, loc.index, true)) return false;
     runs_init(&rows);
     runs_init(&a.out);
-    const bool marks = runs_load(fs->map, loc.index, a.lo, a.hi, &rows) == 0 && may_mark(fs, &rows, a.lo, a.hi);
+    const bool marks = may_mark(fs, loc, len, &rows);
     for (const struct run *x = rows.v; marks && x < rows.v + rows.n; x++) {
         emit_run(&a, x->lo, min_u64(x->hi, a.lo), x->refs, x->marked);
         emit_run(&a, max_u64(x->lo, a.lo), min_u64(x->hi, a.hi), x->refs, true);

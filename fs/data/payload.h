@@ -43,6 +43,7 @@ void fs__payload_add(struct fs *fs, struct fs_loc loc, uint32_t len, int64_t ste
 /* Marks the bytes of a current extent. Returns false instead if their band has had a code, if another extent of a file
  * refers to them, or if an extent of a snapshot or a backup might cross the new border. */
 bool fs__payload_mark(struct fs *fs, struct fs_loc loc, uint32_t len);
+bool fs__payload_may_mark(const struct fs *fs, struct fs_loc loc, uint32_t len);
 /* Drops the reference of a pinned range, which no other pin takes over. */
 void fs__payload_release(struct fs *fs, struct fs_loc loc, uint32_t len);
 

@@ -19,6 +19,15 @@ static inline struct kv_op kv_op_volume_protect(uint64_t volume, uint32_t given,
     return (struct kv_op){.code = KV_VOLUME_PROTECT, .ino = volume, .flags = given, .mode = taken};
 }
 
+/* With this as its DATA, VOLUME_ADOPT changes nothing, and only returns the refusal that the options would get in the
+ * directory INO. That is ENOMEM if the leader's memory does not suffice to adopt so many files. */
+struct kv_volume_trial {
+    uint32_t options;
+    uint64_t files;
+};
+void kv_volume_trial_encode(const struct kv_volume_trial *trial, struct buf *out);
+bool kv_volume_trial_decode(struct slice data, struct kv_volume_trial *out);
+
 /* After the survey, a reply has the key of the culprit, if there is one. */
 struct kv_protection_progress {
     uint64_t adopting; /* the directory, or 0 */

@@ -333,6 +333,8 @@ int backup_clone_check(struct backup_job *job, struct backup_clone *clone)
         clone->settings = (struct fs_volume_settings){.volume.id = root.ino};
         backup__warn(job, "the original's limits and options are unknown; set them with `quorumfs volume set`");
     }
+    /* The snapshot may be older than the directory's adoption. */
+    if (!err && !volume->id && tag) backup__settings_of(job, root.ino, &clone->settings);
     if (err || volume->id != root.ino)
         return backup_fail(job, -ENOENT, "%s has no volume " PATH_FORMAT "; `quorumfs volume list` shows the volumes",
                            clone->from ? "that snapshot" : "the cluster", clone->source);

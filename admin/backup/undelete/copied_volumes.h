@@ -8,6 +8,11 @@
 #include "admin/backup/scan.h"
 #include "admin/backup/volume_fit.h"
 
+/* Follows "a volume that". */
+#define BACKUP_OMITTED_ADVICE                                                                                          \
+    "this snapshot omits. With --no-standby, its files are only at the site that has written them. With "              \
+    "--no-scheduled-snapshots, name a manual snapshot, or one of the volume"
+
 /* Makes a new or empty directory an unfinished volume with these options, and stores its id. Returns 0 or the error of
  * fs_volume_create(), which does not make the job fail. */
 int backup__copy_create(struct backup_job *job, uint64_t parent, struct slice name,

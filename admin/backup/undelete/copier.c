@@ -68,10 +68,7 @@ struct backup__directory *backup__copier_current(struct backup__copier *c)
 static struct backup__directory *push(struct backup__copier *c, struct backup__inode *inode,
                                       const struct backup__member *member)
 {
-    const struct backup__sides sides =
-        c->stack.n ? backup__copier_sides(c, backup__copier_current(c)->sides, member) : backup__copier_first_sides(c);
     const struct backup__directory dir = {.inode = inode,
-                                          .sides = sides,
                                           .is_hidden =
                                               c->clones || (c->stack.n && backup__copier_current(c)->is_hidden),
                                           .path_length = member->path.n,
@@ -158,7 +155,6 @@ static void begin_volume(struct backup__copier *c, struct backup__directory *dir
     *dir->volume = (struct backup__begun){settings, .path = str_printf("%s", backup__text(&c->shown))};
     if (backup__member_has_xattr(member, UNFINISHED_XATTR)) dir->volume->flaw = BACKUP_UNFINISHED_SNAPSHOT;
     if (lacks_needed_files(member)) dir->volume->flaw = OMITTED_ADVICE;
-    dir->sides.has_parity = settings.volume.parity;
 }
 
 static void complete_directory(struct backup__copier *c, const struct backup__member *member)
@@ -219,14 +215,12 @@ int backup__copier_look_up(struct backup__copier *c, struct slice name, struct f
 struct place {
     struct backup__inode *dir;
     struct slice shown;
-    struct backup__sides sides;
     struct backup__draft *draft; /* if the object is one */
 };
 
 static struct place current_place(struct backup__copier *c)
 {
-    const struct backup__directory *dir = backup__copier_current(c);
-    return (struct place){dir->inode, buf_slice(&c->shown), dir->sides, NULL};
+    return (struct place){backup__copier_current(c)->inode, buf_slice(&c->shown), NULL};
 }
 
 static struct slice name_at(struct place at) { return kv_path_last(&at.shown); }
@@ -238,13 +232,8 @@ static struct backup__inode *copy_file(struct backup__copier *c, const struct ba
     const struct kv_op copy = {
         .code = KV_COPY_RANGE, .ino = attr->ino | fs_snapshot_tag(c->job->snapshot->id), .len = attr->size};
     struct backup__inode *file = backup__file_begin(at.dir, attr, name_at(at), at.shown, replaces);
-    /* If this guess is wrong, the pipeline copies the bytes after all. In its own place, a file that was adopted since
-     * the snapshot can share them. */
-    const bool is_in_place = slice_eq(buf_slice(&c->from), buf_slice(&c->to));
-    const bool crosses = at.sides.had_parity != at.sides.has_parity && !(is_in_place && at.sides.has_parity);
-    if (crosses) backup__copier_copy_bytes(c, member, file, at.shown);
-    if (!crosses && attr->size) backup__inode_change(file, &copy);
-    backup__inode_restore(file, member, crosses);
+    if (attr->size) backup__inode_change(file, &copy);
+    backup__inode_restore(file, member, false);
     backup__file_end(file);
     c->job->progress.bytes += attr->size;
     return file;
@@ -285,8 +274,7 @@ void backup__copier_warn_of_omitted(struct backup__copier *c, const struct backu
     c->job->omitted += !is_unscheduled && !found && lacks_needed_files(member);
     backup__warn(c->job, PATH_FORMAT " %s, because %s", backup__text(&c->shown),
                  is_empty ? "is empty" : "stays as it is",
-                 is_unscheduled ? "scheduled snapshots leave out this volume; name a manual one with --from"
-                                : "snapshots leave out this volume");
+                 is_unscheduled ? "it is a volume that " BACKUP_OMITTED_ADVICE : "snapshots leave out this volume");
 }
 
 static void copy_directory(struct backup__copier *c, const struct backup__member *member)
@@ -375,7 +363,6 @@ static bool link_to_survivor(struct backup__copier *c, const struct backup__memb
     backup__inode_hold(attempt.dir.inode);
     put_bytes(&attempt.member.link, buf_slice(&member->link));
     put_bytes(&attempt.member.xattrs, buf_slice(&member->xattrs));
-    put_bytes(&attempt.member.ranges, buf_slice(&member->ranges));
     put_bytes(&attempt.shown, at.shown);
     buf_append(&c->pending->attempts, &attempt, sizeof attempt);
     return true;
@@ -384,7 +371,7 @@ static bool link_to_survivor(struct backup__copier *c, const struct backup__memb
 /* Appends the directory to `refilled` if it gets a copy. */
 static void finish_attempt(struct backup__copier *c, struct attempt *attempt, struct buf *refilled)
 {
-    const struct place at = {attempt->dir.inode, buf_slice(&attempt->shown), attempt->dir.sides, NULL};
+    const struct place at = {attempt->dir.inode, buf_slice(&attempt->shown), NULL};
     if (!backup__inode_number(attempt->link) && !c->job->err) {
         if (!link_to_copy(c, &attempt->member, at, NULL)) copy_leaf(c, &attempt->member, at, NULL);
         put_bytes(refilled, slice_of(&attempt->dir, sizeof attempt->dir));
@@ -551,7 +538,6 @@ int backup__copier_close(struct backup__copier *c)
     backup__pipeline_finish(&c->pipeline);
     if (is_one_draft && c->job->err) c->job->changed = false;
     backup__mention_narrowed(c->job, c->pending->narrowed);
-    omap_free(c->parity_volumes);
     backup__merge_finish(&c->merge);
     backup__survivors_free(&c->survivors);
     omap_free(c->copies);

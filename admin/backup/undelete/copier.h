@@ -15,11 +15,6 @@
 #include "admin/backup/undelete/draft.h"
 #include "admin/backup/undelete/survivors.h"
 
-/* Whether a directory was in a volume with parity in the snapshot, and whether its copy is in one. */
-struct backup__sides {
-    bool had_parity, has_parity;
-};
-
 struct backup__draft {
     uint64_t parent;
     struct backup__draft_name name;
@@ -34,7 +29,6 @@ struct backup__directory {
     struct backup__inode *inode;
     size_t path_length;
     int64_t mtime; /* in the snapshot */
-    struct backup__sides sides;
     bool implicit;
     bool is_new;                  /* It has no entries but those that this copier adds. */
     bool is_append_only;          /* It allows no rename, so it gets no drafts. */
@@ -76,7 +70,6 @@ struct backup__copier {
     struct buf stack;   /* struct backup__directory, from the root down to the current one */
     struct buf skipped; /* a directory of the snapshot whose entries are not wanted */
     size_t top;         /* the size of the stack when the top directory is the current one; 0: it is not open */
-    struct omap *parity_volumes; /* the paths of those that the copy may enter, or NULL */
 };
 
 /* Takes the paths. Returns job->err; the caller closes the copier in any case. */
@@ -120,16 +113,6 @@ void backup__drafts_publish(struct backup__copier *c);
 
 /* As backup_undelete(), with copier.clones. The top gets no protecting flags. */
 int backup__fill_clone(struct backup_job *job, const struct backup_clone *clone, const char *to);
-
-/* ---- copier_borders.c ---- */
-
-/* Return the sides of the root, which stands for the top, and those of the directory c->shown. */
-struct backup__sides backup__copier_first_sides(struct backup__copier *c);
-struct backup__sides backup__copier_sides(const struct backup__copier *c, struct backup__sides parent,
-                                          const struct backup__member *member);
-/* Reads the member's data from the snapshot, and submits it as writes to the file. Holes stay holes. */
-void backup__copier_copy_bytes(struct backup__copier *c, const struct backup__member *member,
-                               struct backup__inode *file, struct slice shown);
 
 /* ---- copier_guards.c ---- */
 

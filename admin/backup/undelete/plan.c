@@ -5,6 +5,7 @@
 
 #include "admin/backup/changes.h"
 #include "admin/backup/contents.h"
+#include "admin/backup/undelete/copied_volumes.h"
 #include "fs/accounts/account.h"
 #include "kv/proto/kept.h"
 
@@ -187,9 +188,8 @@ static void skip_volume(struct planner *p, const struct backup__member *present,
     add_step(p, ACTION_SKIP, &present->path, present, (struct buf){0});
     if (present->path.n == 0)
         note_obstacle(p, buf_slice(&present->path),
-                      unscheduled
-                          ? "is a volume that scheduled snapshots leave out; name a manual one, or one of the volume"
-                          : "is a volume that snapshots leave out; restore it from a backup");
+                      unscheduled ? "is a volume that " BACKUP_OMITTED_ADVICE
+                                  : "is a volume that snapshots leave out; restore it from a backup");
 }
 
 static void visit(void *ctx, struct backup__pair *pair)

@@ -224,11 +224,13 @@ static int finish_import(struct standby_pipeline *p)
     check(p->importing < p->reading);
     int err = standby__finish(&batch->import);
     if (err == -ENOTEMPTY)
-        return standby__fail(p->link, err,
-                             "the standby has files of its own in a volume that the source would replace; `quorumfs "
-                             "volume list` shows the settings. Give the volume --no-standby on the source too. Or, on "
-                             "the standby, run `quorumfs standby promote --force`, move the files out of that volume, "
-                             "and pair the clusters again");
+        return standby__fail(
+            p->link, err,
+            "the standby has files of its own in a volume that the source would replace or delete; "
+            "`quorumfs volume list` shows it there. If the source has not deleted that volume, give it "
+            "--no-standby there too. Otherwise, on the standby, run `quorumfs standby promote --force`, "
+            "save the files with `quorumfs backup --path PATH FILE`, run `quorumfs volume delete PATH "
+            "--recursive --force`, and pair the clusters again");
     if (err) return standby__site_failed(p->link, p->link->standby, err);
     progress->left -= min_u64(progress->left, batch->data_bytes);
     progress->error[0] = '\0';

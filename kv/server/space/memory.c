@@ -6,6 +6,7 @@
 #include "base/address.h"
 #include "kv/lock/rows.h"
 #include "kv/proto/entries.h"
+#include "kv/proto/protection.h"
 #include "kv/server/space/state_limit.h"
 #include "kv/space/memory.h"
 #include "kv/space/shortage.h"
@@ -175,6 +176,16 @@ bool kv__memory_is_ample(const struct kv_server *s)
 
 bool kv__memory_is_certain(const struct kv_server *s) { return s->memory->certain; }
 
+/* An adoption cannot stop halfway, and each inode that it changes leaves a saved row for the snapshots. */
+static bool lacks_memory_to_adopt(const struct kv_server *s, const struct kv_op *op)
+{
+    enum { SAVED_INODE_BYTES = 128 };
+    struct kv_volume_trial trial;
+    if (op->code != KV_VOLUME_ADOPT || !s->store->fs.last.id || !kv_volume_trial_decode(op->data, &trial)) return false;
+    const uint64_t growth = min_u64(trial.files, count_files(s)) * SAVED_INODE_BYTES;
+    return growth && shortage_lacks_memory(s->memory->budget, map_bytes(s) + growth);
+}
+
 int kv__memory_admit(struct kv_server *s, uint64_t session, const struct kv_op *op)
 {
     const struct kv__memory *m = s->memory;
@@ -186,6 +197,7 @@ int kv__memory_admit(struct kv_server *s, uint64_t session, const struct kv_op *
         if (capacity.is_crowded) refusal = kv__state_limit_admit_values(s, op, capacity.compacts);
     }
     if (refusal) return refusal;
+    if (lacks_memory_to_adopt(s, op)) return -ENOMEM;
     if (m->budget && memory_exceeds_lock_share(s->store, m->budget, m->locks.bytes, session, op)) return -ENOLCK;
     if (!shortage_lacks_memory(m->budget, map_bytes(s) + growth)) return 0;
     collect_budgets(s);

@@ -38,6 +38,11 @@ int kv__protect(struct kv__store *st, const struct kv_op *op)
 int kv__adopt(struct kv__store *st, const struct kv_op *op)
 {
     struct fs_volume_settings settings;
+    struct kv_volume_trial trial;
+    if (kv_volume_trial_decode(op->data, &trial)) {
+        const int refusal = kv__protection_refusal(st, trial.options);
+        return refusal ? refusal : fs_adoption_refusal(&st->fs, op->ino);
+    }
     if (!fs_volume_settings_decode(op->data, &settings) || settings.volume.id != op->ino) return -EINVAL;
     int err = kv__protection_refusal(st, fs_volume_options(&settings.volume));
     if (!err) err = fs_adoption_begin(&st->fs, &settings);

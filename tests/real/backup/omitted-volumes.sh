@@ -81,7 +81,7 @@ rm "$M"/t/{letter,db/table}
 expect 7 "'/t/db' stays as it is" q undelete --from "$padded" /t
 expect 7 "'/t/db' stays as it is" q undelete --replace --from "$padded" /t
 rm "$M"/t/{letter,db/*}
-expect 7 "'/t/db' is empty.*name a manual one" q undelete --from "$padded" /t
+expect 7 "'/t/db' is empty.*name a manual snapshot" q undelete --from "$padded" /t
 expect 7 "'/t/db' is empty" q undelete --replace --from "$padded" /t
 expect 0 ' manual$' q undelete --list /t/db
 q undelete --from manual /t

@@ -25,7 +25,16 @@ mv "$M/docs/moved" "$M/films"
 say "the preview shows the code and its risks"
 expect 0 "^parity +none +2\+1$" q volume create /films --parity --dry-run
 [[ $said = *"no old file of a volume with --parity"* ]] || die "$said"
+[[ $said = *"3.0M of the volumes with --parity stays in copies"* ]] || die "$said"
 holds "not parity['coded_bytes']"
+
+say "it promises no gain for data that a clone shares"
+q volume create /twin
+put_files twin 4
+q volume clone /twin /clone
+expect 0 "4.0M of the volumes with --parity stays in copies" q volume set /twin --parity --dry-run
+grep 'used on' <<<"$said" | awk '{ exit $NF != $(NF - 1) }' || die "$said"
+for name in twin clone; do q volume delete /$name --recursive --yes --no-undo; done
 
 say "only the data that no document shares is coded"
 expect 0 "3.0M of the volumes with --parity stays in copies" q volume create /films --parity

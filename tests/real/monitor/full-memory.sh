@@ -57,6 +57,8 @@ expect 1 "memory" q kv -C "$C" put key value
 
 say "all nodes restart, and one is rebuilt"
 q snapshot create full -C "$C"
+expect 1 "lack the memory" q volume create -C "$C" /bob --dry-run
+expect 1 "lack the memory" q volume create -C "$C" /bob
 q backup -C "$C" --path /bob bob.tar.zst
 for n in 1 2 3; do end $n; done
 rm -r "$D/n3"

@@ -14,14 +14,24 @@ ln "$M/linked/file" "$M/outside"
 q volume create /nest/inner
 
 say "mistakes are refused, and a dry run changes nothing"
-expect 1 'contains the volume /nest/inner' q volume create /nest
-expect 1 '/outside has hard links both inside and outside' q volume create /linked
-expect 1 'exceeds the limit' q volume create /data --size 1M
-expect 1 'exceeds the limit' q volume create /data --files 3
-expect 1 '[Nn]ot a directory' q volume create /outside
+mkdir "$M/nest/inner/empty"
+refuses() {
+    expect 1 "$1" q volume "${@:2}" --dry-run
+    expect 1 "$1" q volume "${@:2}"
+}
+refuses 'contains the volume /nest/inner' create /nest
+refuses '/outside has hard links both inside and outside' create /linked
+refuses 'exceeds the limit' create /data --size 1M
+refuses 'exceeds the limit' create /data --files 3
+refuses 'only a new or empty directory' create /data --no-snapshots
+refuses 'volume already' create /nest/inner
+refuses 'not a volume' set /data --parity
+for path in /outside /outside/new; do refuses '[Nn]ot a directory' create $path; done
+for name in empty new new/deeper; do refuses 'volumes do not nest' create /nest/inner/$name; done
 expect 2 'cannot be combined' q volume set /nest/inner --standby --no-standby
 expect 0 'Nothing was changed' q volume create /data --size 1G --dry-run
-expect 0 'Nothing was changed' q volume create /new --dry-run
+for path in /new /new/deeper /data/new; do expect 0 'Nothing was changed' q volume create $path --dry-run; done
+expect 0 'Nothing was changed' q volume set /nest/inner --parity --no-standby --dry-run
 [ "$(q volume list --json | grep -c '"path"')" = 1 ] || die "something has changed: $(q volume list)"
 refute test -e "$M/new"
 
@@ -30,7 +40,7 @@ q snapshot create before
 cp -a "$M/data" before
 q backup --snapshot before full.tar
 q backup --snapshot before --path /data part.tar
-q mount -o writeback --log cached.log "$D" cached
+q mount -o writeback --log cached.log --pidfile "$WORK/cached.pid" "$D" cached
 exec {log}>cached/data/log
 echo first >&$log
 mkdir cached/data/unsent
@@ -47,7 +57,7 @@ for root in "$M" cached; do
 done
 expect 1 'volume already' q volume create /data
 
-say "an increment, undelete and a rollback reach across the change"
+say "an increment, undelete, a clone and a rollback reach across the change"
 q snapshot create after
 q backup --snapshot after --since before increment.tar
 q backup --snapshot after --since before --path /data part-increment.tar
@@ -61,11 +71,32 @@ mkdir part
 q mount --log part.log "$D:/data" part
 for copy in "$M/.snapshots/before/data" part/.snapshots/before; do diff -r before "$copy"; done
 umount part
+q volume clone /data /clone --from before
+diff -r before "$M/clone"
+expect 0 ' 1.0G ' df -h "$M/clone"
+for key in data/.snapshots/before/sub/1 data/sub/.snapshots/before/1; do q kv get $key | cmp before/sub/1; done
 rm "$M/data/sub/1"
 q undelete "$M/data/sub/1" --from before
 cmp before/sub/1 "$M/data/sub/1"
 q volume rollback /data before
 diff -r before cached/data
+
+say "the walk refuses a release, and ends although its command is killed"
+mkdir -p "$M/stalled/deep"
+echo text >"$M/stalled/deep/file"
+ls -lR cached/stalled >/dev/null
+cat cached/stalled/deep/file{,,} >/dev/null
+is_refused() { { q volume release /stalled --force 2>&1 || true; } | grep -q 'still becoming a volume'; }
+kill -STOP "$(cat cached.pid)" # Its leases hold the first walk up.
+"$QFS" volume create /stalled --size 1G &
+command=$!
+(until_ok 5 is_refused) || is_late=true
+kill -KILL $command || true
+kill -CONT "$(cat cached.pid)"
+wait $command || true
+[ -z "${is_late-}" ] || die "release --force is not refused during the walk"
+q volume create /stalled --size 1G 2>said || grep -q 'volume already' said
+expect 0 ' 1.0G ' df -h "$M/stalled"
 
 say "programs that rename and link meanwhile see no error"
 for round in 1 2 3; do

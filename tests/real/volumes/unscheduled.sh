@@ -76,7 +76,7 @@ say "a rollback to a scheduled snapshot leaves the volume alone, and undelete pr
 echo second | tee "$M/db/table" "$M/app/page"
 expect 7 "/db' stays as it is, because scheduled snapshots" q undelete --replace --from "$daily" "$M"
 expect 0 '^second first$' xargs < <(cat "$M/db/table" "$M/app/page")
-expect 1 'name a manual one' q undelete --replace --from "$daily" "$M/db"
+expect 1 'name a manual snapshot' q undelete --replace --from "$daily" "$M/db"
 weekly=$(scheduled weekly)
 rm "$M/db/table"
 q undelete "$M/db"

@@ -72,10 +72,17 @@ static struct fs_survey survey(void)
     return s;
 }
 
+/* A survey has to foresee the result. */
 static uint64_t mark(void)
 {
+    while (fs_unswept(&w->fs)) fs_sweep(&w->fs);
+    const uint64_t before = fs_marked_bytes(&w->fs, 0, UINT64_MAX);
+    struct fs_survey s = {.root = top, .is_volume = true, .counts_data = true};
+    while (!s.has_ended) assert_int_equal(fs_survey_page(&w->fs, &s), 0);
     assert_int_equal(fs_volume_give_parity(&w->fs, top), 0);
     while (fs_unswept(&w->fs)) fs_sweep(&w->fs);
+    assert_int_equal(fs_marked_bytes(&w->fs, 0, UINT64_MAX), before + s.markable_bytes);
+    assert_int_equal(fs_marks_left_bytes(&w->fs), s.left_bytes);
     return fs_marked_bytes(&w->fs, 0, UINT64_MAX);
 }
 
