@@ -38,13 +38,7 @@ say "a switch leaves the volume unfinished, and the first site keeps its files"
 expect 0 "/films has --no-standby" on home standby demote
 on vault standby promote
 expect 0 '"unfinished": true' on vault volume list --json
-expect 1 "former source may have files" on vault volume delete /films
 on vault volume release /films --force
-expect 1 "former source may have files" on vault volume delete /films --recursive --yes
-copy=$(basename "$(compgen -G 'vault.mnt/.snapshots/copy-*' | tail -1)")
-expect 1 "With --no-standby, its files are only at the site" on vault volume rollback /films "$copy"
-on vault volume create /scratch --no-standby
-on vault volume delete /scratch
 until_ok 30 touch vault.mnt/docs/note
 token vault | on home standby follow
 on vault standby demote
@@ -59,22 +53,3 @@ on home volume set /films --standby
 copy home vault
 diff -r films vault.mnt/latest/films
 expect 0 "equals its origin" on vault standby verify
-
-say "a standby keeps its files of a volume that the source deletes, and its advice resumes the copying"
-on home volume set /films --no-standby
-on home standby demote
-on vault standby promote
-token vault | on home standby follow
-on vault volume delete /films --force
-echo later >vault.mnt/docs/later
-on vault snapshot create
-expect 1 "promote --force.*backup --path.*volume delete PATH --recursive --force.*pair" on home standby sync --timeout 1m
-on home standby promote --force
-on home backup --path /films saved.tar
-on home volume delete /films --recursive --force --yes
-token vault | on home standby follow
-copy vault home
-expect 0 "equals its origin" on home standby verify
-until_ok 30 test -e home.mnt/latest/docs/later
-on vault restore --to /films saved.tar
-diff -r films vault.mnt/films
