@@ -5,3 +5,4 @@ executable('populate', 'populate.c', dependencies: cluster_dep, include_director
 executable('inflate', 'inflate.c', dependencies: cluster_dep, include_directories: root)
 shared_module('slow_reads', 'slow_reads.c', name_prefix: '', dependencies: threads)
 executable('hard_disk', 'hard_disk.c', dependencies: fuse3)
+executable('limit_stage', 'limit_stage.c', dependencies: openssl)

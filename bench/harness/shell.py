@@ -1,6 +1,7 @@
 """Everyday shell work on one of three hosts, and the cost of a lone commit.
 
 Each system has its own servers, and the systems take turns at every row. A row with write-back ends with a sync.
+The system "volume" is an ordinary mount that works in a volume with write-back.
 At the end, a mount on another host checks that all systems have the same files."""
 import argparse
 import collections
@@ -29,8 +30,9 @@ from .shell_rows import COMMITS, VARIABLES, WORK, Row, generate
 from .system import Failure, Process, Settings, System, admit_user, run
 
 ROWS = {row.name: row for row in [*WORK, *COMMITS]}
-SYSTEMS = {"moosefs": "MooseFS", "default": "Default", "old": "Older, default", "writeback": "Write-back",
-           "old-writeback": "Older, write-back"}
+SYSTEMS = {"moosefs": "MooseFS", "default": "Default", "old": "Older, default", "volume": "Write-back volume",
+           "writeback": "Write-back", "old-writeback": "Older, write-back"}
+WRITING_BACK = ("volume", "writeback", "old-writeback")
 PLACES = {"other": "is on another host", "same": "is on the writer's host"}
 FILES, FILES_MIN = 300, 25
 CALLS_PER_FILE = 4
@@ -69,12 +71,17 @@ class Writer:
 
     def __init__(self, system: System, place: str, variables: list[str]) -> None:
         self.system, self.variables = system, variables
+        self.writes_back = system.name.removesuffix("-tls") in WRITING_BACK
         if isinstance(system, Cluster):
             system.wait_for("the leader on host 1", system.lead_from_first_node)
         self.host = 1 if place == "same" else 2
         system.mount(system.point, self.host)
         if isinstance(system, Cluster):
             await_survey(system.point)
+        if isinstance(system, Cluster) and system.name == "volume-tls":
+            system.administer("volume", "create", "--absolute", "/work", "--writeback")
+        else:
+            (system.point / "work").mkdir()
 
     def shell(self, script: str, where: Path) -> str:
         return run(*self.system.machine.on(self.host), "env", "-C", where, *self.variables, "bash", "-ec", script)
@@ -91,12 +98,12 @@ class Writer:
                 "program": sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])}
 
     def cost(self, row: Row, turn: int) -> Cost:
-        where = self.system.point / str(turn)
+        where = self.system.point / "work" / str(turn)
         where.mkdir(exist_ok=True)
         self.shell(f"rm -rf $SCRATCH/*; {row.before}", where)
         before = self.counts() | self.usage()
         start = time.monotonic()
-        self.shell(row.script + ("; sync ." if "writeback" in self.system.name else ""), where)
+        self.shell(row.script + ("; sync ." if self.writes_back else ""), where)
         seconds = time.monotonic() - start
         after = self.usage() | self.counts()
         cost = {key: after[key] - before[key] for key in after}
@@ -105,7 +112,7 @@ class Writer:
     def files(self) -> set[str]:
         point = self.system.root / "check"
         self.system.mount(point, self.host % 3 + 1)
-        listing = self.shell(DIGEST, point / "0")
+        listing = self.shell(DIGEST, point / "work/0")
         self.system.unmount(point)
         return set(listing.splitlines())
 
@@ -206,7 +213,7 @@ def compare(args: argparse.Namespace, bench: System, flush_ms: int, place: str) 
     if rows := [row for row in WORK if row.name in args.rows]:
         yield from work_tables(take_turns(rows, writers, args.rounds or 1), writers)
         require_same_files(list(writers.values()))
-    synchronous = {name: writer for name, writer in writers.items() if "writeback" not in name}
+    synchronous = {name: writer for name, writer in writers.items() if not writer.writes_back}
     if synchronous and (rows := [row for row in COMMITS if row.name in args.rows]):
         yield commit_table(take_turns(rows, synchronous, args.rounds or 1), calls)
 
