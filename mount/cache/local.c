@@ -69,6 +69,7 @@ static enum verdict check_leases(const struct footprint *f, const struct kv_op *
     struct cache *c = f->cache;
     bool missing = false;
     bool hopeless = f->n == 0;
+    const struct entry *asked = NULL;
     cache__scan_note(f, op);
     for (unsigned i = 0; i < f->n; i++) {
         struct entry *e = f->entry[i];
@@ -78,11 +79,14 @@ static enum verdict check_leases(const struct footprint *f, const struct kv_op *
             continue;
         }
         cache__note_missed(c, e, level, kv_is_change(op->code) ? CONTENTION_COMMIT : CONTENTION_QUERY);
+        const bool was_asking = e->demand.asking;
         if (may_ask && !hopeless) cache__want(c, op, e, level);
+        if (e->demand.asking && !was_asking) asked = e;
         missing = true;
         hopeless |= !e->demand.asking;
     }
     if (hopeless) return VERDICT_FORWARD;
+    if (asked && kv_is_change(op->code)) cache__scan_regain(c, asked);
     if (missing) return VERDICT_STALL;
     return cache__valid_at(c, c->now) ? VERDICT_DONE : VERDICT_FORWARD;
 }

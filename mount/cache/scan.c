@@ -6,6 +6,7 @@
 
 #define SCAN_MISSES       3u /* So many children that miss within SCAN_NS indicate a scan. */
 #define SCATTERED_LEVELS  3u /* The miss of a change also counts for so many directories above its own. */
+#define REGAINED_SHARE    4u /* of the window */
 #define SCAN_NS           (200 * NS_PER_MS)
 #define PAUSE_NS          (2 * NS_PER_S)
 #define WINDOW_MIN        8u
@@ -438,6 +439,44 @@ static void note_scattered_change(struct cache *c, struct entry *dir)
     }
 }
 
+/* Asks for an exclusive lease that the program has not needed yet. */
+static bool guess_change(struct cache *c, struct entry *e)
+{
+    if (e->scan.refused || !cache__ask(c, e, KV_LEASE_EXCLUSIVE)) return false;
+    e->scan.guessed[SCAN_CHANGES] = true;
+    return true;
+}
+
+static bool take_first(void *ino, struct slice name, const struct fs_attr *attr)
+{
+    *(uint64_t *)ino = attr->ino;
+    return false;
+}
+
+/* If another subdirectory has been listed since, the listing was that of an earlier walk. */
+static bool begins_listing(const struct cache *c, const struct entry *dir, const struct entry *e)
+{
+    uint64_t first = 0;
+    if (cache__was_just_listed(c, dir)) fs_entries(c->fs, dir->ino, slice_str(""), take_first, &first);
+    if (first != e->ino) return false;
+    list_for_each(link, &dir->children)
+    {
+        const struct entry *other = container_of(link, struct entry, sibling);
+        if (other != e && other->demand.listed >= dir->demand.listed) return false;
+    }
+    return true;
+}
+
+/* rm -r and chmod -R descend through the first entry of each listing, and will change all of those directories. */
+static void note_descent(struct cache *c, struct entry *dir, const struct entry *e)
+{
+    for (unsigned up = 0; up < DEPTH_MAX && begins_listing(c, dir, e); up++, e = dir, dir = cache__find(c, e->parent)) {
+        dir->scan.walked_period = c->scans.period;
+        dir->scan.spanned = true;
+        guess_change(c, dir);
+    }
+}
+
 void cache__scan_missed(struct cache *c, const struct kv_op *op, struct entry *dir, struct entry *e)
 {
     if (changes_trees(op)) note_scattered_change(c, dir);
@@ -447,8 +486,32 @@ void cache__scan_missed(struct cache *c, const struct kv_op *op, struct entry *d
     if (!bursts && !follows_listing) return;
     cache__listing(c, dir); /* A directory that has grown on this mount gets its record of the order. */
     move_to(c, op, dir, e);
+    if (changes_trees(op)) note_descent(c, dir, e);
     dir->scan.scanned_period = c->scans.period;
     if (!kv_is_change(op->code) || !e->scan.refused) look_ahead(c, kind_of(op), true);
+}
+
+/* Asks for the inodes that this mount has changed before, among those that lie `depth` levels below the directory. */
+static void regain_level(struct cache *c, struct entry *dir, unsigned depth, int64_t *looks)
+{
+    for (struct list *link = dir->children.next; link != &dir->children && *looks > 0; link = link->next) {
+        struct entry *e = container_of(link, struct entry, sibling);
+        const bool asks = depth == 0 && e->chunk && e->level == KV_LEASE_SHARED && guess_change(c, e);
+        *looks -= asks ? LOOKS_PER_GUESS : 1;
+        if (depth) regain_level(c, e, depth - 1, looks);
+    }
+}
+
+void cache__scan_regain(struct cache *c, const struct entry *e)
+{
+    struct entry *dir = cache__find(c, e->parent);
+    note_change(c, dir, e->ino);
+    for (unsigned up = 0; dir && !dir->scan.spanned; up++)
+        dir = up < SCATTERED_LEVELS ? cache__find(c, dir->parent) : NULL;
+    if (!dir) return;
+    note_activity(c);
+    int64_t looks = (int64_t)(c->scans.of[SCAN_CHANGES].window / REGAINED_SHARE) * LOOKS_PER_GUESS;
+    for (unsigned depth = 0; depth <= SCATTERED_LEVELS; depth++) regain_level(c, dir, depth, &looks);
 }
 
 void cache__scan_postponed(struct cache *c, struct entry *dir)

@@ -8,7 +8,11 @@
  * A directory is *walked* once a program has listed it and two of its subdirectories, and so is every directory that is
  * then listed below it. Looking up several children of a directory counts as listing it. Looking ahead crosses only
  * walked directories, so it stays within the program's tree. A wrong exclusive guess could make readers wait, so a
- * scan of changes also stays below a *spanned* directory: one with changes in or below two of its children.
+ * scan of changes also stays below a *spanned* directory: one with changes in or below two of its children, or
+ * one whose listing has just led to a change in or below its first entry.
+ *
+ * git changes the same few files in each run, in no order. A miss below a spanned directory therefore also *regains*
+ * the exclusive leases that the mount has used there before, the highest in the tree first.
  *
  * An exclusive guess is *refused* if another mount has the inode. That mount returns whole subtrees after a few recalls
  * (release.c), so the scan repeats its refused guesses when the program is granted one of those leases after all.
@@ -74,6 +78,8 @@ void cache__scan_note(const struct footprint *f, const struct kv_op *op);
 void cache__scan_missed(struct cache *c, const struct kv_op *op, struct entry *dir, struct entry *e);
 /* Call it instead of the second if the request of a lookup is postponed. */
 void cache__scan_postponed(struct cache *c, struct entry *dir);
+/* Call it once for a change that has asked for an exclusive lease, after all its requests. */
+void cache__scan_regain(struct cache *c, const struct entry *e);
 /* Call it for a read of a small file that is expected, or that has `missed` and started a fetch. */
 void cache__scan_read(struct cache *c, struct entry *e, bool missed);
 /* Call it after the reply to a request for an exclusive lease. Returns whether that was only a guess. */

@@ -494,6 +494,49 @@ static void scattered_changes_need_few_waits(void **state)
     rig_stop(&r);
 }
 
+/* The tree is cached, but its exclusive leases have gone. One wait is for the tree, and one for its parent. */
+static void removing_a_small_tree_waits_twice(void **state)
+{
+    struct rig r;
+    const uint64_t top = start(&r, true, ROOMY, SHAPE(1, 2, 4, 10));
+    const uint64_t other = rig_make(&r.kv, FS_ROOT_INO, "other", S_IFDIR);
+    rig_warm(&r.a, FS_ROOT_INO, "top");
+    rig_warm(&r.a, FS_ROOT_INO, "other");
+    for (unsigned i = 0; i < 2; i++) scan(&r.a, top, LIKE_TAR);
+    sim_sleep(r.cluster, 3000);
+    struct walk w = scan(&r.a, top, LIKE_RM);
+    assert_int_equal(cache__find(r.a.cache, FS_ROOT_INO)->level, KV_LEASE_SHARED);
+    call(&w, named(KV_RMDIR, FS_ROOT_INO, "top"));
+    assert_int_equal(w.waits, 2);
+    assert_int_equal(cache__find(r.a.cache, other)->level, KV_LEASE_SHARED);
+    rig_stop(&r);
+}
+
+/* As git does in .git, it appends to one file in each of several directories, and only reads another. */
+static void repeated_changes_regain_their_leases_together(void **state)
+{
+    enum { DIRECTORIES = 10 };
+    struct rig r;
+    uint64_t changed[DIRECTORIES], read = 0;
+    const uint64_t top = start(&r, true, ROOMY, SHAPE(DIRECTORIES, 2));
+    struct walk w = {.party = &r.a};
+    rig_warm(&r.a, FS_ROOT_INO, "top");
+    for (unsigned i = 0; i < DIRECTORIES; i++) {
+        const uint64_t dir = rig_warm(&r.a, top, scattered(i));
+        read = rig_warm(&r.a, dir, scattered(0));
+        changed[i] = rig_warm(&r.a, dir, scattered(1));
+        rig_append(&r.a, changed[i], "first");
+    }
+    sim_sleep(r.cluster, 3000);
+    for (unsigned i = 0; i < DIRECTORIES; i++) {
+        call(&w, (struct kv_op){.code = KV_WRITE, .ino = changed[i], .flags = KV_AT_END, .data = slice_str("x")});
+        assert_int_equal(cache_stats(r.a.cache).exclusive_leases, i ? DIRECTORIES : 1);
+    }
+    assert_int_equal(w.waits, 2);
+    assert_int_not_equal(cache__find(r.a.cache, read)->level, KV_LEASE_EXCLUSIVE);
+    rig_stop(&r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -501,6 +544,8 @@ int main(void)
         cmocka_unit_test(a_directory_with_more_files_than_leases_needs_few_waits),
         cmocka_unit_test(a_wide_tree_needs_few_waits),
         cmocka_unit_test(scattered_changes_need_few_waits),
+        cmocka_unit_test(removing_a_small_tree_waits_twice),
+        cmocka_unit_test(repeated_changes_regain_their_leases_together),
         cmocka_unit_test(a_deep_tree_needs_few_waits),
         cmocka_unit_test(a_tree_of_full_directories_needs_few_waits),
         cmocka_unit_test(a_listing_larger_than_the_cache_needs_few_waits),
