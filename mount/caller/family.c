@@ -57,6 +57,14 @@ void family__children(pid_t process, struct buf *out)
     }
 }
 
+bool family__user(pid_t thread, uid_t *out)
+{
+    struct proc_status status;
+    if (!proc_status(thread, &status)) return false;
+    *out = status.fs_uid;
+    return true;
+}
+
 uint32_t family__now(void) { return (uint32_t)(now_ns(CLOCK_BOOTTIME) / NS_PER_S); }
 
 static pid_t outermost_session(pid_t session)

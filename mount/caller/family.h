@@ -21,6 +21,8 @@ void family__children(pid_t process, struct buf *out);
 /* Returns the session of setsid(2), or 0 if that is unknown. A session that sudo, su or runuser has begun for its
  * command counts as that of their caller. */
 pid_t family__session(pid_t thread);
+/* Stores the user as whom the thread uses files. */
+bool family__user(pid_t thread, uid_t *out);
 /* Returns the seconds since the machine has booted, rounded down. */
 uint32_t family__now(void);
 

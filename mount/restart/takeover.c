@@ -170,19 +170,35 @@ static void restore_slots(struct mount *m)
     }
 }
 
+/* A server outside the write-back volumes has the lock of its pid file, which protects only the server's own changes.
+ * Returns whether the mount has such locks and no others, and none of those servers has lost a change. */
+static bool has_only_unharmed_servers(struct mount *m)
+{
+    const struct ledger *l = &m->ledger;
+    bool found = false;
+    if (!l->head->follows_volumes || l->head->volume) return false;
+    for (uint32_t i = 0; i < l->count; i++) {
+        const struct slot s = l->slots[i];
+        if (s.kind != SLOT_LOCK_OWNER) continue;
+        const struct slot *file = mount__slot(l, s.target);
+        if (file->kind != SLOT_PID_FILE || !mount__writers_spare(m, (pid_t)file->pid)) return false;
+        found = true;
+    }
+    return found;
+}
+
 /* Locks protect changes, so programs must not go on under them if some changes may be missing. */
 static void recover(struct mount *m)
 {
     fatal_unless(ftruncate(m->ledger.fd, mount__ledger_end(&m->ledger)) == 0, "resize the mount's memory file");
-    bool lost = lose_changes(m);
-    lost |= lose_kept_pages(m);
+    const bool lost_changes = lose_changes(m), lost_pages = lose_kept_pages(m);
     const struct kv_held_lock flushed = finish_close(&m->ledger);
     restore_slots(m);
     mount__held_restore(m, &flushed);
     mount__exclusive_keep(m);
     distrust_pages(m);
     mount__mappings_take_over(m, true);
-    if (lost) {
+    if (lost_pages || (lost_changes && !has_only_unharmed_servers(m))) {
         mount__lock_lease_outwait(m);
         mount__fence_lose_locks(m, "the file locks were lost in the crash");
     }

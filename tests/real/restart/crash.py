@@ -15,6 +15,8 @@ from pathlib import Path
 from deadlines import scaled
 from served import CLUSTER, QFS, WRITEBACK, Served, can_lock, free_bytes, frozen_nodes, is_running, wait_until
 
+AS_OTHER = "setpriv --reuid 1234 --regid 1234 --clear-groups"
+
 
 def suppressed(call, *arguments):
     with contextlib.suppress(OSError):
@@ -196,6 +198,7 @@ class Restart(Served):
         (self.other / "dir").mkdir(exist_ok=True)
         for name in "source", "dir/old":
             (self.other / name).write_text("the only copy")
+        self.other.chmod(0o777)
         subprocess.check_call(["sync", self.other])
         self.crash_after(lambda: self.assertEqual(run(f"{copy} source copy"), 0))
 
@@ -207,14 +210,16 @@ class Restart(Served):
         sync_root = "python3 -c 'import os; os.fsync(os.open(\".\", 0))'"
         for event in lambda: run(sync_root), self.crash, lambda: self.upgrade().check_returncode():
             event()
-            for line in ("rm source", "rm -r dir", "mv source moved", "gzip -f source", ": >source", "shred -u source",
-                         "truncate -s 1 source", "sed -i s/only// source", "fallocate -p -l 4 source",
+            for line in ("rm source", "rm -r dir", "mv dir/old source", "gzip -f source", ": >source",
+                         "shred -u source", "truncate -s 1 source", "sed -i s/only// source",
+                         "fallocate -p -l 4 source",
                          "echo x | dd of=source conv=notrunc", "cp dir/old source", "timeout 60 rm source",
-                         "su -c 'rm source'", "rsync --remove-source-files source dir/"):
+                         "su -c 'rm source'", "setsid -w rm source", f"{AS_OTHER} rm -f source",
+                         "rsync --remove-source-files source dir/"):
                 self.assertNotEqual(run(line), 0, line)
             for name in "source", "dir/old":
                 self.assertEqual((self.other / name).read_text(), "the only copy")
-        self.assertIn(f"run `sync {self.top}` in that session", self.log())
+        self.assertIn(f"run `sync {self.top}` as that user", self.log())
         self.assertEqual([run(f"sync {self.top}") for _ in range(2)], [1, 0])
         self.crash()
         self.assertEqual(run("rm source"), 0)
@@ -237,10 +242,22 @@ class Restart(Served):
                      "touch source",
                      "cp source new && cp dir/old new", "sed -i s/only// new", "gzip new && gunzip new.gz",
                      "mv new newer && rm newer", "ln -s source link && rm link", "cp -r dir tree && rm -r tree",
-                     "tar cf archive dir && truncate -s 1 archive", "setsid -w rm log"):
+                     "tar cf archive dir && truncate -s 1 archive", "mv log renamed",
+                     f"setsid -w {AS_OTHER} rm -f renamed"):
             self.assertEqual(run(line), 0, line)
         self.assertEqual(run("rm source"), 1)
-        self.assertEqual(bystander("mv source moved && : >moved && rm -r moved dir"), 0)
+        self.assertEqual(bystander(f"{AS_OTHER} mv -f empty source && {AS_OTHER} rm -f source"), 0)
+
+    @unittest.skipUnless(WRITEBACK, "needs write-back")
+    def test_a_later_session_of_the_same_user_keeps_the_source(self):
+        """Each command has its own session, as with `ssh host cp && ssh host rm`."""
+        def run(line):
+            return subprocess.call(line, shell=True, cwd=self.top, start_new_session=True)
+
+        self.lose_copy(run, f"{AS_OTHER} cp")
+        self.assertEqual([run(f"{AS_OTHER} rm -f source"), run("rm dir/old")], [1, 0])
+        self.assertEqual([run("sync ."), run("sync ."), run(f"{AS_OTHER} rm -f source")], [1, 0, 1])
+        self.assertEqual([run(f"{AS_OTHER} sync ."), run(f"{AS_OTHER} rm -f source")], [1, 0])
 
     @unittest.skipUnless(WRITEBACK, "needs write-back")
     def test_a_failed_fsync_frees_its_process_until_the_next_loss(self):
