@@ -80,9 +80,44 @@ uint64_t cache__border_inode(const struct cache *c, const struct kv_op *op)
     }
 }
 
+/* A change that names no caller, such as a removal, is no copy. Without one that does, every user may have lost one. */
+static bool spares_user(const struct cache *c, uint32_t uid)
+{
+    struct kv_lease_record record;
+    struct kv_op op;
+    bool has_callers = false;
+    list_for_each(link, &c->stream.chunks)
+    {
+        for (struct reader in = reader_of(buf_slice(&chunk_of(link)->records)); kv_lease_record_next(&in, &record);) {
+            if (!record.op.n || kv_op_decode(record.op, &op) || !op.caller.known) continue;
+            if (op.caller.uid == uid) return false;
+            has_callers = true;
+        }
+    }
+    return has_callers;
+}
+
+uint64_t cache__border_after_loss(const struct cache *c, const struct kv_op *op)
+{
+    const bool removes =
+        op->code == KV_UNLINK || op->code == KV_RMDIR || op->code == KV_RENAME || op->code == KV_SETATTR;
+    return c->volumes && removes && spares_user(c, op->caller.uid) ? op->ino : 0;
+}
+
 bool cache__is_beside_stream(const struct cache *c, uint64_t ino)
 {
     return !cache_may_write_back(c, ino) && !cache_has_unsent(c, ino);
+}
+
+/* Names that are out of date can form a cycle. */
+uint64_t cache__rescue_home(const struct cache *c, uint64_t ino)
+{
+    char name[FS_NAME_MAX + 1];
+    for (unsigned up = 0; cache_writeback_volumes(c) && ino && ino != c->root && up < FS_KEY_MAX; up++) {
+        ino = cache__locate(c, ino, name);
+        if (is_listed(c, ino)) return ino;
+    }
+    return c->root;
 }
 
 /* After a crash no volume is listed, so the store's present option counts too. */

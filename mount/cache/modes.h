@@ -6,8 +6,8 @@
  *
  * All such volumes share one stream. A change or sync *outside* them neither waits for the stream nor fails with it.
  * Removals, renames and truncations do both, so that mv(1) into such a volume removes its source only when the copy is
- * durable. So does a sync of the mount's root. If the side of an inode is unknown, its call waits, and the store is
- * asked before the call fails. */
+ * durable. So does a sync of the mount's root. However, a rescue fails only the removals of the users whose changes it
+ * saves. If the side of an inode is unknown, its call waits, and the store is asked before the call fails. */
 #ifndef QFS_CACHE_MODES_H
 #define QFS_CACHE_MODES_H
 
@@ -37,8 +37,12 @@ bool cache__take_mode(struct cache *c, const struct kv_lease_image *image, bool 
 void cache__learn_modes(const struct footprint *f, struct slice update);
 /* Returns the inode whose side decides whether a change or sync depends on the stream, or 0 if it does anyway. */
 uint64_t cache__border_inode(const struct cache *c, const struct kv_op *op);
+/* The same for a change that has waited for the stream, whose changes are about to be rescued. */
+uint64_t cache__border_after_loss(const struct cache *c, const struct kv_op *op);
 /* Whether the replica shows that no change in the stream is on the inode's side. */
 bool cache__is_beside_stream(const struct cache *c, uint64_t ino);
+/* Returns the root of the write-back volume that is known to lie above the inode, or else that of the mount. */
+uint64_t cache__rescue_home(const struct cache *c, uint64_t ino);
 /* Judges the store's reply to kv_op_volume_settings(). */
 bool cache__is_outside(const struct cache *c, const struct kv_reply *settings);
 

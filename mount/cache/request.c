@@ -188,6 +188,7 @@ void cache__fail_dependents(struct cache *c)
     {
         struct request *r = request_of(link);
         if (r->pinned.n || r->op.code == 0) r->failure = -EIO;
+        if (!r->border && !r->internal) r->border = cache__border_after_loss(c, &r->op);
     }
     list_for_each(link, &c->requests.stalled)
     {

@@ -18,6 +18,13 @@
 static struct rescue *rescue_of(struct list *link) { return container_of(link, struct rescue, link); }
 static struct item *item_of(struct list *link) { return container_of(link, struct item, link); }
 
+/* Takes an item that has a parent. */
+static struct item *root_of(const struct item *item)
+{
+    while (!cache__is_lost_found(item)) item = item->parent;
+    return item->parent;
+}
+
 static const char *current_name(const struct item *item, char out[FS_NAME_MAX + 1])
 {
     if (item->progress.suffix == 0) return item->name;
@@ -34,6 +41,13 @@ static const char *path_below(const struct item *top, const struct item *item, c
     while (item != top && cache__path_prepend(out, &start, current_name(item, name))) item = item->parent;
     if (item != top) *--start = '?';
     return start;
+}
+
+/* The path of the directory that has the lost+found of a root, without a final slash. */
+static const char *home_path(const struct item *root, char out[LOGGED_PATH_BYTES])
+{
+    const struct cache *c = root->rescue->cache;
+    return root->home == c->root ? "" : cache__path(c, root->home, out, LOGGED_PATH_BYTES);
 }
 
 static void rescue_free(struct rescue *rescue)
@@ -55,14 +69,14 @@ static void rescue_free(struct rescue *rescue)
 
 static struct kv_op creation(const struct item *item)
 {
-    const struct rescue *rescue = item->rescue;
+    const struct item *root = root_of(item);
     bool is_private = item->ownership == OWNED_BY_ONE;
     struct kv_op op = {.code = KV_MKNOD, .mode = item->attr.mode & S_IFMT, .name2 = buf_slice(&item->target)};
-    op.uid = is_private ? item->uid : rescue->root->attr.uid;
-    op.gid = is_private ? item->gid : rescue->root->attr.gid;
+    op.uid = is_private ? item->uid : root->attr.uid;
+    op.gid = is_private ? item->gid : root->attr.gid;
     op.mode |= S_ISDIR(op.mode) ? S_IRWXU : S_IRUSR | S_IWUSR;
     if (!is_private) op.mode |= S_IXGRP | S_IXOTH;
-    if (item == rescue->lost_found) op.mode |= S_IRGRP | S_IROTH;
+    if (cache__is_lost_found(item)) op.mode |= S_IRGRP | S_IROTH;
     return op;
 }
 
@@ -96,7 +110,7 @@ static void try_next_name(struct item *item)
 static bool can_use(const struct item *item, const struct fs_attr *found)
 {
     if ((found->mode ^ item->attr.mode) & S_IFMT || found->flags & FS_FLAG_IMMUTABLE) return false;
-    return item == item->rescue->lost_found || found->uid == creation(item).uid;
+    return cache__is_lost_found(item) || found->uid == creation(item).uid;
 }
 
 /* Returns the error that remains to be handled, or 0. */
@@ -104,11 +118,12 @@ static int advance(struct item *item, enum kv_code code, const struct kv_reply *
 {
     item->progress.looking = false;
     if (code == KV_MKNOD && reply->status == -EEXIST) {
-        item->progress.looking = item->progress.may_exist || item == item->rescue->lost_found;
+        item->progress.looking = item->progress.may_exist || cache__is_lost_found(item);
         if (!item->progress.looking) try_next_name(item);
     } else if (reply->status < 0) {
         item->progress.may_exist |= code == KV_MKNOD && reply->status == QE_SESSION;
-        if (!item->parent && reply->status == -ENOENT) item->attr.ino = FS_ROOT_INO; /* The sub-directory is gone. */
+        if (item->home == item->rescue->cache->root && reply->status == -ENOENT)
+            item->attr.ino = FS_ROOT_INO; /* The sub-directory is gone. */
         return reply->status;
     } else if (item->progress.ino) {
         item->progress.done += sizeof(uint32_t) + next_step(item).n;
@@ -128,32 +143,53 @@ static void pump(struct rescue *rescue);
 static void item_saved(struct item *item)
 {
     struct rescue *rescue = item->rescue;
-    char path[LOGGED_PATH_BYTES];
+    char home[LOGGED_PATH_BYTES], path[LOGGED_PATH_BYTES];
     item->progress.saved = true;
     rescue->refusal = 0;
     for (struct item *child = item->first_child; child; child = child->next_sibling)
         list_push_front(&rescue->ready, &child->waiting);
-    if (!S_ISDIR(item->attr.mode))
-        trace_error(rescue->cache->config.trace, "write-back: saved %s%s", path_below(rescue->root, item, path),
-                    rescue->root->attr.ino == rescue->cache->root ? "" : " at the root of the cluster");
+    if (item->home || S_ISDIR(item->attr.mode)) return;
+    const struct item *root = root_of(item);
+    trace_error(rescue->cache->config.trace, "write-back: saved %s%s%s", home_path(root, home),
+                path_below(root, item, path), root->attr.ino == root->home ? "" : " at the root of the cluster");
+}
+
+/* A volume may be gone, held or far beyond its limit. Its files then go to the root of the mount, and the top gets the
+ * volume's name too. */
+static void leave_volume(struct item *root)
+{
+    struct cache *c = root->rescue->cache;
+    char volume[FS_NAME_MAX + 1];
+    char *top = cache__top_of(root)->name;
+    const size_t length = strlen(top);
+    if (cache__locate(c, root->home, volume) && length < STEM_MAX)
+        snprintf(top + length, FS_NAME_MAX + 1 - length, "-%.*s", (int)(STEM_MAX - length), volume);
+    root->home = root->attr.ino = c->root;
+    root->rescue->restarts = true;
 }
 
 /* The mounted directory may lie in a volume that somebody else now holds, perhaps for months. The rescue then tries the
  * root of the cluster, and returns if its identity may not write there. */
-static void choose_other_root(struct rescue *rescue, int status)
+static void choose_other_root(struct item *root, int status)
 {
-    const uint64_t own = rescue->cache->root;
-    const bool is_elsewhere = rescue->root->attr.ino != own;
+    struct rescue *rescue = root->rescue;
+    const uint64_t own = root->home;
+    const bool is_elsewhere = root->attr.ino != own;
     if (own == FS_ROOT_INO || rescue->restarts || (status != -EROFS && !(status == -EACCES && is_elsewhere))) return;
-    rescue->root->attr.ino = is_elsewhere ? own : FS_ROOT_INO;
+    root->attr.ino = is_elsewhere ? own : FS_ROOT_INO;
     rescue->restarts = true;
 }
 
 /* ENOENT means that someone has removed a part of the rescue. EIO means that the mount has had another loss. */
-static void pause_after(struct rescue *rescue, int status)
+static void pause_after(struct item *item, int status)
 {
+    struct rescue *rescue = item->rescue;
     struct cache *c = rescue->cache;
+    struct item *root = item->home ? item : root_of(item);
     bool refused = status != QE_SESSION && status != -ENOENT && status != -EIO;
+    const bool is_unusable = refused ? status != -ENOSPC : item == root && status == -ENOENT;
+    if (root->home != c->root && is_unusable) leave_volume(root);
+    refused &= !rescue->restarts;
     if (refused && !rescue->refusal)
         trace_error(c->config.trace,
                     "write-back: cannot save files in lost+found: %s. This mount keeps them in memory "
@@ -162,7 +198,7 @@ static void pause_after(struct rescue *rescue, int status)
     if (refused) rescue->refusal = status;
     if (refused && !rescue->has_waited && c->losses.reporter) clock_arm(c->clock, c->losses.reporter, c->now);
     rescue->has_waited |= refused;
-    choose_other_root(rescue, status);
+    choose_other_root(root, status);
     rescue->restarts |= status == -ENOENT;
     rescue->paused = true;
     clock_arm(c->clock, &rescue->retry, c->now + (refused ? RETRY_REFUSED_NS : RETRY_NS));
@@ -176,7 +212,7 @@ static void on_reply(struct kv_call *call, const struct kv_reply *reply)
     rescue->calls--;
     if (rescue->cache->freeing) return;
     int err = advance(item, call->op.code, reply);
-    if (err) pause_after(rescue, err);
+    if (err) pause_after(item, err);
     if (item->progress.ino && item->progress.done == item->steps.n) {
         item_saved(item);
     } else {
@@ -221,7 +257,8 @@ static void restart(struct rescue *rescue)
         memset(&item_of(link)->progress, 0, sizeof item_of(link)->progress);
     }
     rescue->restarts = false;
-    if (rescue->top->first_child) list_push_back(&rescue->ready, &rescue->root->waiting);
+    for (struct item *root = rescue->roots; root; root = root->next_sibling)
+        list_push_back(&rescue->ready, &root->waiting);
 }
 
 static void on_retry(struct timer *timer)
@@ -283,6 +320,15 @@ uint64_t cache__rescue_bytes(const struct cache *c)
 
 static bool is_unsaved(const struct item *item) { return item->parent && item->has_news && !item->progress.saved; }
 
+/* The path in the mount. It is stored in `out`. */
+static const char *former_path(const struct item *item, char out[LOGGED_PATH_BYTES])
+{
+    const struct item *root = root_of(item);
+    const struct cache *c = item->rescue->cache;
+    if (root->home != c->root) return cache__path(c, item->attr.ino, out, LOGGED_PATH_BYTES);
+    return path_below(cache__top_of(root), item, out);
+}
+
 static void report_unsaved(const struct rescue *rescue, struct refused_data *report)
 {
     char path[LOGGED_PATH_BYTES];
@@ -290,7 +336,7 @@ static void report_unsaved(const struct rescue *rescue, struct refused_data *rep
     list_for_each(link, &rescue->items)
     {
         if (is_unsaved(item_of(link)) && report->files++ < KV_KEPT_PATHS_MAX)
-            put_slice16(&report->paths, slice_str(path_below(rescue->top, item_of(link), path)));
+            put_slice16(&report->paths, slice_str(former_path(item_of(link), path)));
     }
 }
 
@@ -314,8 +360,8 @@ static uint64_t log_unsaved(const struct rescue *rescue, const char *prefix)
     {
         const struct item *item = item_of(link);
         if (!is_unsaved(item)) continue;
-        trace_error(rescue->cache->config.trace, "write-back: %s %s (inode %llu)", prefix,
-                    path_below(rescue->top, item, path), (unsigned long long)item->attr.ino);
+        trace_error(rescue->cache->config.trace, "write-back: %s %s (inode %llu)", prefix, former_path(item, path),
+                    (unsigned long long)item->attr.ino);
         count++;
     }
     return count;

@@ -10,12 +10,16 @@ enum ownership {
     OWNED_BY_MANY, /* The owner of the root directory gets it, and others can only pass through. */
 };
 
-/* An inode that the changes use, or a directory above one. Only those that have a parent are saved. */
+/* An inode that the changes use, or a directory above one. Only those that have a parent are saved.
+ *
+ * Each tree begins with a *root*, its child lost+found, and the *top* HOST-TIME in that. Files stay under the quota and
+ * the options of a volume that writes back, so its directory is a root. That of the mount is the root of all others. */
 struct item {
     struct list link;    /* in rescue.items */
     struct list waiting; /* in rescue.ready */
     struct rescue *rescue;
     struct item *parent, *first_child, *next_sibling;
+    uint64_t home; /* of a root: the directory in which it prefers to save; otherwise 0 */
     char name[FS_NAME_MAX + 1];
     struct fs_attr attr; /* as programs last saw it */
     bool has_news;       /* The changes created it, or gave it data or user attributes. */
@@ -42,7 +46,7 @@ struct rescue {
     struct cache *cache;
     uint64_t stream, changes, files, bytes;
     struct list items, ready;
-    struct item *root, *lost_found, *top; /* `top` is lost+found/HOST-TIME. */
+    struct item *roots; /* linked as siblings */
     unsigned calls;
     bool paused, restarts;
     bool has_waited;
@@ -51,6 +55,9 @@ struct rescue {
     struct kv_call report;
     struct omap *collected; /* its items by inode, while it waits for further pages of mappings; otherwise NULL */
 };
+
+static inline bool cache__is_lost_found(const struct item *item) { return item->parent && item->parent->home; }
+static inline struct item *cache__top_of(const struct item *root) { return root->first_child->first_child; }
 
 /* Fills `rescue` from the chunks of the stream. */
 void cache__rescue_plan(struct cache *c, struct rescue *rescue);

@@ -152,31 +152,6 @@ static bool is_within(const struct item *item, const struct item *ancestor)
     return item != NULL;
 }
 
-/* Names can be unknown or out of date. An item without a usable parent goes directly into the top directory. */
-static void place(struct planner *p, struct item *item)
-{
-    for (; !item->parent; item = item->parent) {
-        struct item *parent = p->rescue->top;
-        uint64_t dir = cache__locate(p->cache, item->attr.ino, item->name);
-        if (!dir) snprintf(item->name, sizeof item->name, "inode-%llu", (unsigned long long)item->attr.ino);
-        if (dir && dir != p->cache->root) parent = find_or_add(p, &(struct fs_attr){.ino = dir, .mode = S_IFDIR});
-        adopt(is_within(parent, item) ? p->rescue->top : parent, item);
-    }
-}
-
-static void claim_path(const struct rescue *rescue, struct item *saved)
-{
-    for (struct item *item = saved; item != rescue->lost_found; item = item->parent) {
-        if (item->ownership == OWNED_BY_NOBODY) {
-            item->ownership = OWNED_BY_ONE;
-            item->uid = saved->attr.uid;
-            item->gid = saved->attr.gid;
-        } else if (item->uid != saved->attr.uid) {
-            item->ownership = OWNED_BY_MANY;
-        }
-    }
-}
-
 /* Writes HOST-YYYYMMDDTHHMMSSZ. */
 static void name_top(const struct cache *c, char name[FS_NAME_MAX + 1])
 {
@@ -187,30 +162,63 @@ static void name_top(const struct cache *c, char name[FS_NAME_MAX + 1])
     for (char *slash = name; (slash = strchr(slash, '/'));) *slash = '_';
 }
 
-static void plan_top(const struct cache *c, struct rescue *rescue)
+static struct item *find_or_add_top(struct rescue *rescue, uint64_t home)
 {
+    for (struct item *root = rescue->roots; root; root = root->next_sibling)
+        if (root->home == home) return cache__top_of(root);
     const struct fs_attr directory = {.mode = S_IFDIR};
-    rescue->root = item_new(rescue, &(struct fs_attr){.ino = c->root});
-    rescue->lost_found = item_new(rescue, &directory);
-    rescue->top = item_new(rescue, &directory);
-    snprintf(rescue->lost_found->name, sizeof rescue->lost_found->name, "lost+found");
-    name_top(c, rescue->top->name);
-    adopt(rescue->root, rescue->lost_found);
-    adopt(rescue->lost_found, rescue->top);
+    struct item *root = item_new(rescue, &(struct fs_attr){.ino = home});
+    struct item *lost_found = item_new(rescue, &directory);
+    struct item *top = item_new(rescue, &directory);
+    root->home = home;
+    root->next_sibling = rescue->roots;
+    rescue->roots = root;
+    snprintf(lost_found->name, sizeof lost_found->name, "lost+found");
+    name_top(rescue->cache, top->name);
+    adopt(root, lost_found);
+    adopt(lost_found, top);
+    return top;
+}
+
+/* Names can be unknown or out of date. An item without a usable parent goes directly into the top directory. */
+static void place(struct planner *p, struct item *item)
+{
+    if (item->parent) return;
+    const uint64_t home = cache__rescue_home(p->cache, item->attr.ino);
+    struct item *top = find_or_add_top(p->rescue, home);
+    for (; !item->parent; item = item->parent) {
+        struct item *parent = top;
+        uint64_t dir = cache__locate(p->cache, item->attr.ino, item->name);
+        if (!dir) snprintf(item->name, sizeof item->name, "inode-%llu", (unsigned long long)item->attr.ino);
+        if (dir && dir != home) parent = find_or_add(p, &(struct fs_attr){.ino = dir, .mode = S_IFDIR});
+        adopt(is_within(parent, item) ? top : parent, item);
+    }
+}
+
+static void claim_path(struct item *saved)
+{
+    for (struct item *item = saved; !cache__is_lost_found(item); item = item->parent) {
+        if (item->ownership == OWNED_BY_NOBODY) {
+            item->ownership = OWNED_BY_ONE;
+            item->uid = saved->attr.uid;
+            item->gid = saved->attr.gid;
+        } else if (item->uid != saved->attr.uid) {
+            item->ownership = OWNED_BY_MANY;
+        }
+    }
 }
 
 static void finish_item(struct planner *p, struct item *item)
 {
     finish_contents(item);
     place(p, item);
-    claim_path(p->rescue, item);
+    claim_path(item);
     p->rescue->files += !S_ISDIR(item->attr.mode);
 }
 
 void cache__rescue_plan(struct cache *c, struct rescue *rescue)
 {
     struct planner p = {.cache = c, .rescue = rescue, .by_ino = omap_new()};
-    plan_top(c, rescue);
     list_for_each(link, &c->stream.chunks) replay_chunk(&p, chunk_of(link));
     list_for_each(link, &rescue->items)
     {
@@ -224,7 +232,6 @@ void cache__rescue_plan(struct cache *c, struct rescue *rescue)
 
 void cache__rescue_plan_pages(struct rescue *rescue, const struct fs_attr *file, const struct kv_op *write)
 {
-    if (!rescue->top) plan_top(rescue->cache, rescue);
     struct item *item = find_or_add(&(struct planner){rescue->cache, rescue, rescue->collected}, file);
     replay_write(item, write, clock_wall(rescue->cache->clock));
     rescue->changes++;

@@ -121,8 +121,10 @@ void mount__caller_describe(struct request *r)
 {
     struct kv_op *op = &r->call.op;
     uint64_t target = setid_target(op);
-    if (!target && !creates(op->code) && !adds_name(op)) return;
     const struct fuse_ctx *ctx = fuse_req_ctx(r->req);
+    if (op->code == KV_UNLINK || op->code == KV_RMDIR || op->code == KV_RENAME)
+        op->caller.uid = ctx->uid; /* Only the cache needs it (cache/modes.h). */
+    if (!target && !creates(op->code) && !adds_name(op)) return;
     uint16_t mask = creates(op->code) ? ctx->umask & ACCESSPERMS : 0;
     op->caller = (struct fs_caller){
         .known = true, .keeps_setid = ctx->uid == 0, .umask = mask, .uid = ctx->uid, .gid = ctx->gid};

@@ -121,6 +121,8 @@ void sim__check_rescues(struct checker *k)
         memcpy(&file, k->expected.p + at, sizeof file);
         struct search search = {.checker = k, .file = &file};
         fs_list(&k->store->fs, slice_str("lost+found/"), (struct slice){0}, compare_file, &search);
+        if (!search.found && k->world->border)
+            fs_list(&k->store->fs, slice_str(TOP_NAME "/lost+found/"), (struct slice){0}, compare_file, &search);
         if (!search.found) sim__reject(k->world, file.last, "written bytes are neither in place nor in lost+found");
         k->world->sums->rescued_files++;
         buf_free(&file.bytes);

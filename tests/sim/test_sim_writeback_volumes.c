@@ -1,6 +1,7 @@
 /* Mount A has the default mode, and writes back in the volume "fast". */
 #include "tests/sim/writeback_scene.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "kv/proto/volume_changes.h"
@@ -139,6 +140,22 @@ static void a_source_outlives_its_lost_copy(void **state)
     }
 }
 
+static void a_rescue_fails_only_the_removals_of_its_own_users(void **state)
+{
+    for (uint32_t uid = 1000; uid < 1002; uid++) {
+        struct border b;
+        start_at(&b, FS_VOLUME_WRITES_BACK, LEVEL_NEWEST);
+        struct kv_op write = write_of(b.s.file), removal = named(KV_UNLINK, FS_ROOT_INO, "source");
+        write.caller = (struct fs_caller){.known = true, .uid = 1000};
+        removal.caller.uid = uid;
+        assert_true(writes_back(&b.s.r.a, b.s.file));
+        assert_int_equal(rig_call(&b.s.r.a, SYNC), 0);
+        locally(&b.s.r.a, write);
+        assert_int_equal(call_across_loss(&b, removal), uid == 1000 ? -EIO : 0);
+        rig_stop(&b.s.r);
+    }
+}
+
 static void a_rescue_fails_a_later_change_inside(void **state)
 {
     struct border b;
@@ -146,6 +163,73 @@ static void a_rescue_fails_a_later_change_inside(void **state)
     const uint64_t dir = rig_make(&b.s.r.kv, b.s.dir, "unleased", S_IFDIR);
     assert_int_equal(call_across_loss(&b, named(KV_CREATE, dir, "done")), -EIO);
     rig_stop(&b.s.r);
+}
+
+/* Returns the inode of the only entry of a directory. */
+static uint64_t only_entry(struct party *p, uint64_t dir, char name[FS_NAME_MAX + 1])
+{
+    struct slice found;
+    struct fs_attr attr;
+    assert_int_equal(rig_call(p, named(KV_READDIR, dir, "")), 0);
+    struct reader in = reader_of(p->reply.data);
+    assert_true(kv_dirent_next(&in, &found, &attr));
+    assert_int_equal(reader_left(&in), 0);
+    snprintf(name, FS_NAME_MAX + 1, "%.*s", (int)found.n, (const char *)found.p);
+    return attr.ino;
+}
+
+/* Returns the name of the directory in lost+found. */
+static const char *assert_rescued_in(struct rig *r, uint64_t home, const char *text)
+{
+    static char top[FS_NAME_MAX + 1];
+    char name[FS_NAME_MAX + 1];
+    assert_int_equal(rig_call(&r->kv, named(KV_LOOKUP, home, "lost+found")), 0);
+    const uint64_t file = only_entry(&r->kv, only_entry(&r->kv, r->kv.reply.attr.ino, top), name);
+    assert_string_equal(name, "f");
+    assert_int_equal(rig_call(&r->kv, named(KV_READ, file, "")), 0);
+    assert_true(r->kv.reply.data.n >= strlen(text));
+    assert_memory_equal(r->kv.reply.data.p + r->kv.reply.data.n - strlen(text), text, strlen(text));
+    return top;
+}
+
+static void a_rescue_stays_in_each_volume(void **state)
+{
+    struct border b;
+    struct rig *r = &b.s.r;
+    start_at(&b, FS_VOLUME_WRITES_BACK, LEVEL_NEWEST);
+    const struct fs_volume settings = {.write_mode = FS_VOLUME_WRITES_BACK};
+    assert_int_equal(rig_call(&r->kv, kv_op_volume_create(FS_ROOT_INO, slice_str("second"), &settings, 0, 0)), 0);
+    assert_int_equal(rig_call(&r->a, named(KV_LOOKUP, FS_ROOT_INO, "second")), 0);
+    const uint64_t second = r->a.reply.attr.ino, file = rig_make(&r->a, second, "f", S_IFREG);
+    assert_true(writes_back(&r->a, b.s.file) && writes_back(&r->a, file));
+    assert_int_equal(rig_call(&r->a, SYNC), 0);
+    append_locally(&r->a, file, "another copy");
+    assert_int_equal(call_across_loss(&b, SYNC), -EIO);
+    assert_rescued_in(r, b.s.dir, "the only copy");
+    assert_rescued_in(r, second, "another copy");
+    assert_int_equal(rig_call(&r->kv, named(KV_LOOKUP, FS_ROOT_INO, "lost+found")), -ENOENT);
+    rig_stop(r);
+}
+
+static void a_rescue_leaves_a_volume_that_is_gone_or_refuses_it(void **state)
+{
+    for (unsigned is_gone = 0; is_gone < 2; is_gone++) {
+        struct border b;
+        struct rig *r = &b.s.r;
+        start_at(&b, FS_VOLUME_WRITES_BACK, LEVEL_NEWEST);
+        assert_true(writes_back(&r->a, b.s.file));
+        assert_int_equal(rig_call(&r->a, SYNC), 0);
+        append_locally(&r->a, b.s.file, "the only copy");
+        cut(&r->a, true, true);
+        assert_int_equal(rig_call(&r->kv, named(KV_UNLINK, b.s.dir, "f")), 0);
+        struct kv_op op = {.code = KV_SETFLAGS, .ino = b.s.dir, .flags = FS_FLAG_IMMUTABLE, .mode = FS_FLAGS_ALL};
+        if (is_gone) op = (struct kv_op){.code = KV_VOLUME_DELETE, .ino = FS_ROOT_INO, .name = slice_str("fast")};
+        assert_int_equal(rig_call(&r->kv, op), 0);
+        cut(&r->a, false, false);
+        assert_int_equal(rig_call(&r->a, SYNC), -EIO);
+        assert_non_null(strstr(assert_rescued_in(r, FS_ROOT_INO, "the only copy"), "Z-fast"));
+        rig_stop(r);
+    }
 }
 
 int main(void)
@@ -157,6 +241,9 @@ int main(void)
         cmocka_unit_test(turning_it_off_commits_the_changes),
         cmocka_unit_test(a_rescue_fails_no_write_or_sync_outside),
         cmocka_unit_test(a_source_outlives_its_lost_copy),
+        cmocka_unit_test(a_rescue_fails_only_the_removals_of_its_own_users),
+        cmocka_unit_test(a_rescue_stays_in_each_volume),
+        cmocka_unit_test(a_rescue_leaves_a_volume_that_is_gone_or_refuses_it),
         cmocka_unit_test(a_rescue_fails_a_later_change_inside),
     };
     cmocka_set_test_filter(getenv("QFS_ONLY"));
