@@ -201,7 +201,7 @@ After a rescue:
 
 - The log names every affected path.
 - Open descriptors of those files return EIO. So does the first *fsync* of each affected file or directory. Once the
-  files are saved, the next *fsync* of any file on the mount fails too.
+  files are saved, the next *fsync* of any file with write-back fails too.
 - An incomplete file must not replace a good one, as when an editor renames its temporary file. If a file has lost data
   or a *fallocate*, renaming or linking it on that mount therefore fails with EIO. So does renaming a directory above
   it. This ends when you empty the file, overwrite it completely or remove it.
@@ -223,7 +223,8 @@ errors, in the following cases:
 - Its session has expired.
 - It had more than about 70,000 locks.
 - Data may have been lost in the crash. That means unsent write-back changes, or pages of a mapping that the cluster had
-  refused or not yet stored.
+  refused or not yet stored. Without *-o writeback*, the locks stay if they are all for the pid files of users who lost
+  nothing.
 
 After a crash, the new process cannot tell which bytes of a mapped page a program has changed. If another mount has
 changed the file since the page was loaded, the program's changes therefore go to _lost+found_. The log
@@ -233,12 +234,11 @@ If a crash may have lost write-back changes, the log says so. *fsync* then fails
 open, and for each changed file and directory. The descriptors that wrote return EIO. Their files cannot be renamed
 until they are written again, even after further restarts.
 
-A script that has copied a file must not remove the original if the crash has lost the copy. The mount therefore
-restricts each *setsid*(2) session, such as a terminal or a service, that had unsent changes. Its programs get EIO
-when they remove, rename, truncate or overwrite a file. Files that this mount has created since the crash are
-exempt. Programs can still write through descriptors that were already open. The restriction ends for a process when its
-own *fsync* has failed. To end it for the whole session, run *sync* _MOUNTPOINT_ there, which fails once. Check your
-latest copies before you continue.
+The crash may have lost the copy of a file. Each user and each *setsid*(2) session that had unsent changes therefore
+gets EIO for removing, replacing, truncating or overwriting a file from before the crash. Writes through descriptors
+that were already open still succeed. So do those outside write-back volumes through a descriptor with O\_RDWR, as
+databases have. The restriction ends for a process when its own *fsync* has failed. To end it for your user and session,
+check your latest copies and run *sync* _MOUNTPOINT_, which fails once.
 
 A mount that was started with *-f* is not restarted. Mounting again at the same path replaces a dead or restarted mount.
 

@@ -30,7 +30,7 @@ responds. All subcommands but *list* and *export* need the role admin. *--absolu
 *volume create*|*set* _PATH_ *--writeback*, *volume set* _PATH_ *--no-writeback*
 	Choose whether every mount lets changes in the volume return before they are committed; see CACHING.md. A restore
 	gives the option only to a volume that it creates. *--no-writeback* returns when the mounts have committed their
-	changes. It gives up on a mount that stays silent, whose changes are applied later or saved in lost+found.
+	changes. If a write-back mount is silent, it turns the option off, names the mount and exits with 1.
 
 *volume create*|*set* _PATH_ [*--parity*] [*--no-standby*|*--standby*] [*--dry-run*]
 	*--parity* stores the volume's old files with parity, unless *parity off* has been run; see COPIES.md.

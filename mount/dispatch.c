@@ -89,8 +89,8 @@ static bool is_below_root(const struct mount *m, const struct kv_op *op)
  *      which can complete at once.
  *   3. The call is filled in. The earlier steps use the kernel's node ids, which now become inode numbers.
  *   4. What the mount itself refuses goes through on_done(), so that it ends like any other call.
- *   5. The operation goes to the cache. A change for an NFS client and the deletion of a journal are written through,
- *      because their callers take the reply as proof of durability. */
+ *   5. The operation goes to the cache. A change for an NFS client or after a remount with -o sync, and the deletion of
+ *      a journal, are written through, because their callers take the reply as proof of durability. */
 void mount__send(struct request *r)
 {
     struct mount *m = r->m;
@@ -107,7 +107,8 @@ void mount__send(struct request *r)
     int refusal = mount__export_is_refused(r) ? -EACCES : kv_changes_snapshot(&r->call.op);
     if (!refusal && mount__writers_refuse(r)) refusal = -EIO;
     if (refusal) return on_done(&r->call, &(struct kv_reply){.status = refusal});
-    if (mount__export_from_nfs(r) && kv_is_change(r->call.op.code)) return kept_write_through(m->kept, &r->call);
+    const bool is_synchronous = mount__export_from_nfs(r) || m->ledger.head->follows_volumes == MOUNT_REMOUNTED_SYNC;
+    if (is_synchronous && kv_is_change(r->call.op.code)) return kept_write_through(m->kept, &r->call);
     if (mount__journal_ends(r)) return kept_write_through(m->kept, &r->call);
     mount__call(m, &r->call);
 }

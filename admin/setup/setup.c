@@ -253,7 +253,7 @@ static void print_mode(const struct machine *m)
     if (machine_writes_back(m))
         puts("mode: write-back; a crash can lose the changes since the last `fsync` or `sync MOUNTPOINT`");
     else
-        puts("mode: default; every change is durable when it returns");
+        puts("mode: default; changes outside write-back volumes are durable at once");
 }
 
 static int run_mount(struct machine *m)

@@ -16,6 +16,9 @@ static inline struct kv_op kv_op_write_mode(uint64_t volume, uint8_t mode)
     return (struct kv_op){.code = KV_VOLUME_WRITE_MODE, .ino = volume, .flags = mode};
 }
 
+/* With this flag and without KV_VOLUME_ONLY_ONE, VOLUME_LIST returns the names of kv/store/leases/silent.h instead. */
+enum { KV_VOLUME_SILENT_WRITERS = 128 };
+
 /* The parts of the settings, in the order in which they must be changed. */
 enum kv_volume_part {
     KV_PART_STANDBY,

@@ -53,6 +53,9 @@ void mount__dirs_free(struct mount *m);
 
 /* ops_sync.c. The first calls `finish` when all completed changes of the mount are committed. */
 void mount__commit(struct request *r, uint64_t ino, void (*finish)(struct request *r, const struct kv_reply *reply));
+/* A remount with -o sync reads this empty attribute, because the kernel itself syncs only after writes. */
+#define MOUNT_SYNC_XATTR "system.quorumfs.sync"
+void mount__become_synchronous(struct request *r);
 void mount__op_syncfs(fuse_req_t req, fuse_ino_t ino, int padding);
 void mount__op_fsync(fuse_req_t req, fuse_ino_t ino, int data_only, struct fuse_file_info *fi);
 

@@ -20,12 +20,13 @@ static void on_committed(struct kv_call *call, const struct kv_reply *reply)
     r->finish(r, reply);
 }
 
-/* `sync DIRECTORY` must cover the volumes below it, because in a bind mount any directory can be the mount point. */
+/* `sync DIRECTORY` must cover the volumes below it, because in a bind mount any directory can be the mount point.
+ * After a crash, the mount no longer knows those volumes. */
 static bool is_sync_of_tree(const struct request *r)
 {
     char name[PROC_NAME_MAX] = "";
-    if (!cache_writeback_volumes(r->m->cache) || mount__slot(&r->m->ledger, r->fi.fh)->kind != SLOT_DIRECTORY)
-        return false;
+    const bool may_lack_changes = cache_writeback_volumes(r->m->cache) || r->m->ledger.head->loss_unreported;
+    if (!may_lack_changes || mount__slot(&r->m->ledger, r->fi.fh)->kind != SLOT_DIRECTORY) return false;
     return !proc_is_own() || !thread__describe(fuse_req_ctx(r->req)->pid, name) || strcmp(name, "sync") == 0;
 }
 
@@ -79,6 +80,14 @@ void mount__op_syncfs(fuse_req_t req, fuse_ino_t ino, int padding)
     r->call =
         (struct kv_call){.op.flags = CACHE_SYNC_PEEK, .deadline = mount__deadline(r->m), .done = on_synced, .arg = r};
     kept_sync(r->m->kept, &r->call);
+}
+
+void mount__become_synchronous(struct request *r)
+{
+    struct mount_ledger *ledger = r->m->ledger.head;
+    if (fuse_req_ctx(r->req)->uid != 0) return mount__reply_err(r, -EPERM);
+    if (ledger->follows_volumes) ledger->follows_volumes = MOUNT_REMOUNTED_SYNC;
+    mount__reply_xattr(r, slice_str(""));
 }
 
 void mount_flush(struct mount *m, struct kv_call *call)

@@ -160,6 +160,7 @@ void mount__op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t
     if (strcmp(name, MOUNT_ACTIVITY_XATTR) == 0) return get_virtual(req, ino, size, mount__activity_reply);
     if (strcmp(name, MOUNT_QUICKSTAT_XATTR) == 0) return get_virtual(req, ino, size, mount__quickstat_enable);
     if (strcmp(name, MOUNT_NOQUICKSTAT_XATTR) == 0) return get_virtual(req, ino, size, mount__quickstat_disable);
+    if (strcmp(name, MOUNT_SYNC_XATTR) == 0) return get_virtual(req, ino, size, mount__become_synchronous);
     if (locality_is_name(slice_str(name))) return mount__locality_request(req, ino, name, size);
     if (mount__quota_name(name, &skipped)) return get_quotas(req, ino, size, skipped);
     if (strcmp(name, MOUNT_UPGRADE_XATTR) == 0) return get_virtual(req, ino, size, mount__upgrade_request);

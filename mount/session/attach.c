@@ -1,4 +1,5 @@
 /* attach.c - attaches a FUSE session to its mount point with the requested kernel flags, and changes them later. */
+#include "mount/ops/ops.h"
 #include "mount/state.h"
 
 #include <fcntl.h>
@@ -104,7 +105,8 @@ void mount_abort(const char *point, dev_t device) { mount__place_unmount(point, 
 int mount_change_flags(const struct mount_options *o)
 {
     unsigned long flags = MS_REMOUNT | kernel_flags(o);
-    return mount(NULL, o->mountpoint, NULL, flags, NULL) == 0 ? 0 : -errno;
+    if (mount(NULL, o->mountpoint, NULL, flags, NULL) != 0) return -errno;
+    return !o->sync || getxattr(o->mountpoint, MOUNT_SYNC_XATTR, NULL, 0) == 0 || errno == EOPNOTSUPP ? 0 : -errno;
 }
 
 int mount_set_quickstat(const char *point, bool on)

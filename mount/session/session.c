@@ -141,7 +141,8 @@ int mount_new(struct clock *clock, const struct mount_options *o, struct mount *
     m->taken_over = m->ledger.head->device != 0;
     if (m->taken_over) m->point = strdup(o->mountpoint);
     if (!m->taken_over) m->ledger.head->quickstat = o->quickstat;
-    m->ledger.head->follows_volumes = !o->no_writeback && !o->shared_locks_only && !o->sync && !o->dirsync;
+    if (m->ledger.head->follows_volumes != MOUNT_REMOUNTED_SYNC)
+        m->ledger.head->follows_volumes = !o->no_writeback && !o->shared_locks_only && !o->sync && !o->dirsync;
     int err = o->inotify && !m->taken_over ? mount__inotify_check(o, why) : 0;
     if (!err && !m->taken_over) err = mount__place_prepare(o, false, &m->point, why);
     if (!err) err = connect_to_kernel(m, o, why);

@@ -212,6 +212,13 @@ static const struct kv__conn *connection_of_mount(struct kv_server *s, uint64_t 
     return found;
 }
 
+static bool has_writeback_volume(const struct fs *fs)
+{
+    for (struct fs_volume v = {0}; fs_volume_next(fs, v.id, &v);)
+        if (v.write_mode == FS_VOLUME_WRITES_BACK) return true;
+    return false;
+}
+
 static void describe_mount(struct buf *out, unsigned n, const struct kv__conn *c)
 {
     if (c && conn_caller(c->conn)->expires) line(out, "mount_expires.%u %" PRId64, n, conn_caller(c->conn)->expires);
@@ -219,7 +226,8 @@ static void describe_mount(struct buf *out, unsigned n, const struct kv__conn *c
     if (!c || !c->mount_mode) return;
     kv__clients_describe_kept(c, n, out);
     unsigned mode = c->mount_mode;
-    const char *ordinary = kv__leases_by_volume(c->server, c->session) ? "write-back in volumes" : "default";
+    const bool follows = kv__leases_by_volume(c->server, c->session) && has_writeback_volume(&c->server->store->fs);
+    const char *ordinary = follows ? "write-back in volumes" : "default";
     line(out, "mount_mode.%u %s%s%s%s%s", n, mode & KV_MOUNT_WRITEBACK ? "write-back" : ordinary,
          mode & KV_MOUNT_STRICT ? ", strict" : "", mode & KV_MOUNT_READ_ONLY ? ", read-only" : "",
          mode & KV_MOUNT_SOFT ? ", soft" : "", mode & KV_MOUNT_SUBDIR ? ", sub-directory" : "");

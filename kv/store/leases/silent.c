@@ -30,13 +30,18 @@ static bool at_row(const struct omap_iter *it)
     return it->valid && omap_iter_key(it).p[0] == ROW_SILENT_WRITER && omap_iter_key(it).n >= PREFIX_BYTES;
 }
 
+static bool is_old(const struct kv__store *st, const struct omap_iter *it)
+{
+    struct reader value = reader_of(omap_iter_value(it));
+    return st->cluster - get_u64(&value) >= FORGET_NS;
+}
+
 static void forget_old(struct kv__store *st)
 {
     struct omap_iter it;
     struct buf key = {0};
     for (omap_seek(&it, st->map, slice_of(PREFIX, PREFIX_BYTES)); at_row(&it);) {
-        struct reader value = reader_of(omap_iter_value(&it));
-        if (st->cluster - get_u64(&value) < FORGET_NS) {
+        if (!is_old(st, &it)) {
             omap_next(&it);
             continue;
         }
@@ -68,11 +73,19 @@ void kv__silent_remove(struct kv__store *st, uint64_t session)
 
 void kv__silent_list(struct kv__store *st, struct buf *out)
 {
-    struct omap_iter it;
     forget_old(st);
+    kv__silent_query(st, out);
+}
+
+void kv__silent_query(const struct kv__store *st, struct buf *out)
+{
+    struct omap_iter it;
     omap_seek(&it, st->map, slice_of(PREFIX, PREFIX_BYTES));
-    for (unsigned n = 0; n < LISTED_MAX && at_row(&it); n++, omap_next(&it))
+    for (unsigned n = 0; n < LISTED_MAX && at_row(&it); omap_next(&it)) {
+        if (is_old(st, &it)) continue;
         put_slice16(out, slice_sub(omap_iter_key(&it), PREFIX_BYTES, omap_iter_key(&it).n - PREFIX_BYTES));
+        n++;
+    }
     if (st->level < LEVEL_0_8 || !at_row(&it)) return;
     char text[sizeof "(and 4294967295 more)"];
     unsigned more = 0;

@@ -17,5 +17,7 @@ void kv__silent_remove(struct kv__store *st, uint64_t session);
 /* Appends the names of the first few as text16. From LEVEL_0_8, "(and N more)" follows in the place of a name if there
  * are others, so the commands of every release print it. */
 void kv__silent_list(struct kv__store *st, struct buf *out);
+/* The same for a query, which cannot delete the rows that are too old. */
+void kv__silent_query(const struct kv__store *st, struct buf *out);
 
 #endif

@@ -13,6 +13,8 @@
 #include "kv/store/locks/services.h"
 #include "kv/store/snapshots/volume_snapshots.h"
 #include "kv/store/space/protection.h"
+#include "kv/proto/volume_changes.h"
+#include "kv/store/leases/silent.h"
 
 static int set_limits(struct fs *fs, const struct kv_op *op)
 {
@@ -102,7 +104,9 @@ int kv__volumes_list(const struct kv__store *st, const struct kv_op *op, struct 
     SCOPED_BUF key = {0};
     if (op->flags & KV_VOLUME_UNSCHEDULED) return list_unscheduled(&st->fs, op, res);
     if (op->flags & KV_VOLUME_HOLDERS) return kv__exclusive_list(st, op, res);
-    while (res->data.n < KV_PAGE_MAX / 32 && fs_volume_next(&st->fs, entry.volume.id, &entry.volume)) {
+    const bool wants_silent = op->flags & KV_VOLUME_SILENT_WRITERS && !(op->flags & KV_VOLUME_ONLY_ONE);
+    if (wants_silent) kv__silent_query(st, &res->data);
+    while (!wants_silent && res->data.n < KV_PAGE_MAX / 32 && fs_volume_next(&st->fs, entry.volume.id, &entry.volume)) {
         buf_clear(&key);
         fs_volume_label(&st->fs, entry.volume.id, &key);
         entry.key = buf_slice(&key);

@@ -23,6 +23,8 @@ mkdir -p "$M"
 write_numbers &
 writer=$!
 progresses
+expect 1 'every member to run a newer release' q volume create -C "$C" --absolute /fast --writeback
+refute test -e "$M/fast"
 
 for i in 1 2 3; do
     say "node $i is upgraded, follows, and leads"

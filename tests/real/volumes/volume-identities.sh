@@ -95,6 +95,27 @@ mount_at -o identity="$WORK/web.pem",snapshot=before "$C" "$M"
 expect 0 '^value$' cat "$M/key"
 umount "$M"
 
+say "a volume that writes back gives no identity a right"
+issue reader read-only
+as admin volume set $LONG --writeback
+as admin volume set /teams/web --writeback
+as admin kv put "${LONG#/}/letter" kept
+for who in web long; do expect 1 'permission denied' as $who volume set / --no-writeback; done
+for who in reader writer; do expect 1 'role admin' as $who volume set /teams/web --no-writeback; done
+for who in long reader; do
+    q mount -o identity="$WORK/$who.pem" "$C:$LONG" "$M"
+    expect 0 '^kept$' cat "$M/letter"
+    expect 1 'Read-only' touch "$M/new"
+    expect 0 '"exclusive_leases": 0' q stats --json "$M"
+    umount "$M"
+done
+mount_at -o identity="$WORK/web.pem" "$C" "$M"
+until_ok 40 sh -c "echo x >'$M/deferred'; '$QFS' stats --json '$M' | grep '\"local_changes\": [1-9]'"
+refute test -e "$M/db"
+umount "$M"
+until_ok 40 as web kv get deferred
+expect 1 'confined to the volume' mount_at -o identity="$WORK/web.pem" "$C:$LONG" other
+
 say "a token confines a machine, and so does its renewed certificate"
 teardown() { for dir in joined founder; do q down --force --dir $dir || true; done >/dev/null 2>&1; }
 unset QUORUMFS_IDENTITY

@@ -34,6 +34,34 @@ class Crash(Served):
         self.assert_fails(errno.EIO, os.unlink, self.top / "source")
         self.assert_fails(errno.EIO, os.fsync, self.open("fast/other"))
 
+    def test_sqlite_outside_works_in_the_session_that_lost_changes(self):
+        query = ["sqlite3", self.top / "db"]
+        subprocess.check_call([*query, "CREATE TABLE t(x); INSERT INTO t VALUES (1)"])
+        self.remount("rw")  # The mount keeps the lock for a while.
+        self.crash_after(self.copy)
+        self.assertEqual(subprocess.check_output([*query, "INSERT INTO t VALUES (2); SELECT sum(x) FROM t"]), b"3\n")
+        for command in ["rm"], ["shred"], ["setsid", "-w", "rm"]:
+            self.assertEqual(subprocess.call([*command, self.top / "source"]), 1)
+        self.assertEqual((self.other / "source").read_text(), "the only copy")
+
+    def test_the_sync_command_reports_a_crash_to_any_user_in_any_directory(self):
+        (self.top / "bound").mkdir()
+        self.crash_after(self.copy)
+        status = subprocess.call(["sync", "bound"], cwd=self.top, start_new_session=True, user=1234)
+        self.assertEqual(status, 1)
+
+    def test_a_remount_with_sync_ends_write_back(self):
+        wait_until(lambda: self.copy() or self.stat("local_changes"))
+        subprocess.check_call([QFS, "mount", "-o", "remount,sync", CLUSTER, self.top])
+        for event in lambda: None, self.crash:
+            subprocess.check_call(["sync", self.top])
+            event()
+            before = self.stat("local_changes")
+            for _ in range(20):
+                (self.top / "fast/dir").mkdir()
+                (self.top / "fast/dir").rmdir()
+            self.assertEqual(self.stat("local_changes"), before)
+
     def test_a_sync_of_the_mount_point_waits_and_one_outside_does_not(self):
         root = self.open(".", os.O_RDONLY)
         self.assert_waits(lambda: os.fsync(root))

@@ -57,6 +57,7 @@ q backup --path /home home.tar
 q restore --to /restored home.tar
 for name in clone restored; do expect 0 '\(write-back\)' q volume list /$name; done
 q volume set /home --no-writeback
+q volume export >off.json
 expect 0 '"exclusive_leases": 0' q stats --json "$M"
 refute defers "$M" home
 q restore --replace --to /home home.tar
@@ -64,14 +65,31 @@ expect 0 '"writeback": false' q volume list --json /home
 q volume import <volumes.json
 until_ok 40 defers "$M" home
 
+say "an import turns it off too, and the status shows that"
+q volume import <off.json
+refute defers "$M" home
+for name in existing clone restored; do q volume set /$name --no-writeback; done
+refute grep write-back <(q status)
+expect 1 'volume create. makes it one' q volume set /plain --writeback
+q volume set /home --writeback
+
 say "down waits for the changes of a mount that has the default mode"
 second_mount
 until_ok 40 defers m2 home
 kill -STOP "$(<m2.pid)"
 expect 1 'may hold unsaved changes.*nodes keep running' q down --dir "$D" --wait 200ms
 kill -CONT "$(<m2.pid)"
-umount m2
 q up --dir "$D"
+
+say "turning it off fails while a silent mount may have changes"
+until_ok 40 defers m2 home
+echo last >m2/home/last
+kill -STOP "$(<m2.pid)"
+expect 1 'mount .*/m2 is silent' q volume set /home --no-writeback --timeout 2m
+kill -CONT "$(<m2.pid)"
+until_ok 40 sh -c "ls m2/home; '$QFS' volume set /home --no-writeback"
+expect 0 '^last$' cat "$M/home/last"
+umount m2
 
 PYTHONPATH=$TOP/tests/real/restart:$TOP/tests/real/writeback:$PYTHONPATH /usr/bin/python3 -B -m unittest -v volumes
 down
