@@ -56,15 +56,47 @@ def digest_of(name: str) -> str | None:
     return digest_of_version(name, status.st_ctime_ns, status.st_size)
 
 
-class Cache:
+class Folder:
+    """Texts by their keys, in the user's cache. tests/runner/passes.py has one too."""
+
+    def __init__(self, name: str) -> None:
+        self.folder = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "quorumfs", name)
+
+    def has(self, key: str) -> bool:
+        try:
+            os.utime(self.folder / key)
+        except OSError:
+            return False
+        return True
+
+    def read(self, key: str) -> str:
+        return (self.folder / key).read_text()
+
+    def add(self, key: str, text: str = "") -> None:
+        """A cache that cannot be written only costs time."""
+        with contextlib.suppress(OSError):
+            self.folder.mkdir(parents=True, exist_ok=True)
+            (self.folder / key).write_text(text)
+
+    def remove(self, key: str) -> None:
+        (self.folder / key).unlink(missing_ok=True)
+
+    def prune(self) -> None:
+        with contextlib.suppress(OSError):
+            for entry in self.folder.iterdir():
+                if entry.stat().st_mtime < time.time() - UNUSED_SECONDS_MAX:
+                    entry.unlink()
+
+
+class Cache(Folder):
     """Each pass is an empty file, whose name is the hash of everything that the linter reads. A failure is not kept."""
 
     def __init__(self, top: Path, files: list[str]) -> None:
+        super().__init__("lint")
         self.top = str(top)
         self.paths: dict[str, list[str]] = {}
         for name in files:
             self.paths.setdefault(os.path.basename(name), []).append(name)
-        self.folder = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "quorumfs", "lint")
 
     def key(self, command: list[str], inputs: Iterable[str]) -> str:
         """The working directory must be the top of the checkout, whose own path is not part of the key."""
@@ -86,7 +118,7 @@ class Cache:
         command = ["cc", *own, "-M", "-MT", "rule", name]
         key = hash_of([word.replace(self.top, "") for word in (*command, os.environ["CPATH"])])
         if self.has(key):
-            state, *includes = (self.folder / key).read_text().split("\n")
+            state, *includes = self.read(key).split("\n")
             if state == self.state_of(includes):
                 return includes
         start = time.time() - CLOCK_TICK_SECONDS
@@ -98,22 +130,3 @@ class Cache:
         if all(os.path.getctime(path) < start for path in includes):    # A file may have been edited meanwhile.
             self.add(key, "\n".join([state, *includes]))
         return includes
-
-    def has(self, key: str) -> bool:
-        try:
-            os.utime(self.folder / key)
-        except OSError:
-            return False
-        return True
-
-    def add(self, key: str, text: str = "") -> None:
-        """A cache that cannot be written only costs time."""
-        with contextlib.suppress(OSError):
-            self.folder.mkdir(parents=True, exist_ok=True)
-            (self.folder / key).write_text(text)
-
-    def prune(self) -> None:
-        with contextlib.suppress(OSError):
-            for entry in self.folder.iterdir():
-                if entry.stat().st_mtime < time.time() - UNUSED_SECONDS_MAX:
-                    entry.unlink()

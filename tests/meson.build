@@ -32,6 +32,8 @@ test('problem-table', find_program('tidy/problem_table.py'), suite: 'tidy')
 test('runner', find_program('runner/selftest.py'), suite: 'tidy')
 test('runner-execute', find_program('runner/execute_test.py'), args: [quorumfs.full_path()], suite: ['tidy', 'slow'],
   depends: quorumfs, timeout: 120)
+test('runner-passes', find_program('runner/passes_test.py'), args: [test_lab_sim.full_path()],
+  suite: ['tidy', 'slow'], depends: test_lab_sim, timeout: 120)
 test('gate-rules', find_program('tidy/gate_rules.py'), args: [meson.project_build_root()], suite: 'tidy')
 test('lint-cache', find_program('tidy/lint_cache_test.py'), suite: ['tidy', 'slow'], timeout: 120)
 

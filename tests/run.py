@@ -11,10 +11,10 @@ import sys
 import textwrap
 import time
 
-from runner import budget, catalog, changed, closest, coverage, load, platforms, scratch
+from runner import budget, catalog, changed, closest, coverage, load, passes, platforms, scratch
 from runner.build import (OPTIMIZED, QUICKSTART, SANITIZED, THREAD_SANITIZED, Build, build_releases, install_packages,
                           run_quietly, share_compiler_cache)
-from runner.execute import deadline
+from runner.execute import Test, deadline
 from runner.results import Results
 from runner.schedule import record_durations, recorded_durations, run_queue
 
@@ -62,9 +62,12 @@ def make_parser():
                         help="run the quickstart and the tests of the last commit in a fresh root of Debian 12, 13 or "
                              "unstable")
     parser.add_argument("--changed", action="store_true",
-                        help="run the tests of --for the changed files, and if they pass, those of their folders, "
-                             "without sanitizers")
+                        help="run the tests of --for the changed files, and if they pass, those of their folders and "
+                             "all deterministic programs, without sanitizers")
     parser.add_argument("--since", metavar="REV", help="with --changed, compare with REV instead of the last commit")
+    parser.add_argument("--fresh", action="store_true",
+                        help="also run the deterministic programs that have passed before and are unchanged; --long, "
+                             "--repeat, --load and --record always do")
     parser.add_argument("--repeat", metavar="N", type=int, default=1,
                         help="run each test N times; every run must pass")
     parser.add_argument("--load", action="store_true", help="keep every core busy while the tests run")
@@ -129,6 +132,7 @@ def parse_arguments():
     args.real |= args.tsan
     if args.tier == "basic":
         args.tier = implied_tier(args)
+    args.fresh |= args.tier == "long" or args.repeat != 1 or args.load or args.record
     args.one_build = args.tier in ("basic", "quick") or args.changed or bool(args.sources)
     if args.jobs < 1 or args.repeat < 1:
         parser.error("--jobs and --repeat must be at least 1")
@@ -151,6 +155,16 @@ def select_programs(args, main, selection):
 
 def targets_of(tests):
     return [target for test in tests for target in test.targets]
+
+
+def further_programs(args: argparse.Namespace, main: Build, changes: changed.Changes,
+                     selected: list[Test]) -> list[Test]:
+    """Returns the programs that run after any change of C code. Only a built program shows if it is deterministic."""
+    others = [test for test in catalog.programs(main, catalog.Selection(args.tier, []), lambda suites: True)
+              if test not in selected and test.name not in changes.done]
+    with contextlib.redirect_stdout(sys.stderr if args.list else sys.stdout):
+        main.make(targets_of(others), args.jobs)
+    return [test for test in others if passes.is_deterministic(test) or not changed.has_row(test.name)]
 
 
 def measure_rates(results, jobs):
@@ -180,6 +194,8 @@ def run_tests(args, selection, base, results, phases):
     with phases.timing("builds"):
         main = main_build(args)
         by_build = select_programs(args, main, selection)
+        if isinstance(selection.changes, changed.Changes) and selection.changes.has_code and not args.real:
+            by_build[main] += further_programs(args, main, selection.changes, by_build[main])
         if is_whole_tier(args):
             build = main if is_gate(args) else Build(*THREAD_SANITIZED)     # The gate only names these as left out.
             by_build.setdefault(build, []).extend(catalog.cases(build, selection, base, tsan=True))
@@ -207,7 +223,9 @@ def run_tests(args, selection, base, results, phases):
         run_queue(lint, args.jobs, results.add)
     with load.busy_processors() if args.load else contextlib.nullcontext():
         with phases.timing("tests"):
-            run_queue(queue, args.jobs, results.add, args.repeat, until_failure=is_closest)
+            earlier = passes.Passes(results.add)
+            run_queue(queue if args.fresh else earlier.reuse(queue), args.jobs, earlier.add, args.repeat,
+                      until_failure=is_closest)
         if is_whole_tier(args) and args.repeat == 1:
             measure_rates(results, args.jobs)
     if args.record:

@@ -16,7 +16,7 @@ jobs:
       matrix:
         include:
           - name: Full suite
-            command: scripts/test --full
+            command: scripts/test --full --fresh
           - name: New seeds
             command: scripts/setup --basic-tests && scripts/build && scripts/seeds
           - name: Linux 6.1

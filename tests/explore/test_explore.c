@@ -4,7 +4,6 @@
  * arguments: the bounds of scripts/test, each complete (only the first where QFS_SLOW is set). */
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 
 #include "tests/explore/search.h"
 
@@ -29,15 +28,13 @@ static bool search(const struct ex_bounds *b, uint64_t max)
            b->swift ? ", swift elections" : "", b->singly ? ", one entry a message" : "",
            b->prevote ? ", pre-votes message by message" : "");
     fflush(stdout);
-    clock_t begun = clock();
     struct ex_outcome o = ex_search(b, max);
-    printf("  %llu distinct states, %llu moves, depth %u, %s; %u states of a node, %u messages, %llu steps computed; "
-           "%.1f s\n",
+    printf("  %llu distinct states, %llu moves, depth %u, %s; %u states of a node, %u messages, %llu steps computed\n",
            (unsigned long long)o.states, (unsigned long long)o.transitions, o.depth,
            o.violation  ? "ended by a violation"
            : o.complete ? "complete"
                         : "not complete",
-           o.node_states, o.messages, (unsigned long long)o.steps, (double)(clock() - begun) / CLOCKS_PER_SEC);
+           o.node_states, o.messages, (unsigned long long)o.steps);
     /* A search that elects and commits nothing proves nothing. */
     if (!o.violation && (o.leaders == 0 || o.commits == 0)) {
         printf("VIOLATION: nobody was elected, or nothing committed: the search does not work\n");

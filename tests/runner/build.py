@@ -19,6 +19,9 @@ OPTIMIZED = ("build-test", "-Dwerror=true", "-Dc_args=-g1")
 SANITIZED = ("build-asan", "-Dwerror=true", "-Ddebug=false", "-Doptimization=1", "-Db_sanitize=address,undefined",
              "-Dc_args=-g1 -Wno-format-truncation -Wno-maybe-uninitialized")
 THREAD_SANITIZED = ("build-tsan", "-Ddebug=false", "-Doptimization=1", "-Db_sanitize=thread", "-Dc_args=-g1")
+# lld links several times as fast. The basic tests do not install it, and then use the compiler's own linker.
+LINKED_WITH_LLD = {build[0] for build in (QUICKSTART, OPTIMIZED, SANITIZED, THREAD_SANITIZED)}
+LLD = "-fuse-ld=lld"
 
 OLD_RELEASES = os.path.join(TOP, "tests", "real", "old", "build.sh")
 
@@ -66,10 +69,13 @@ class Build:
     def __init__(self, directory, *options):
         """Configures the directory with the options, unless it is configured already."""
         self.path = os.path.join(TOP, directory)
+        uses_lld = directory in LINKED_WITH_LLD and shutil.which("ld.lld")
+        linker = [f"-Dc_link_args={LLD}", f"-Dcpp_link_args={LLD}"] if uses_lld else []
         if not os.path.exists(os.path.join(self.path, "build.ninja")):
-            run_quietly(["meson", "setup", self.path, *options], **builder())
-        if not self.option("tests"):    # The quickstart builds without tests.
-            run_quietly(["meson", "configure", self.path, "-Dtests=true"], **builder())
+            run_quietly(["meson", "setup", self.path, *options, *linker], **builder())
+        # The quickstart builds without tests and without lld.
+        if not self.option("tests") or (uses_lld and not self.option("c_link_args")):
+            run_quietly(["meson", "configure", self.path, "-Dtests=true", *linker], **builder())
         run_quietly(["ninja", "-C", self.path, "build.ninja"], **builder())
         self.tests = self.introspect("tests")
         self.outputs = {target["id"]: os.path.relpath(target["filename"][0], self.path)

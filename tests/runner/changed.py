@@ -7,23 +7,24 @@ from pathlib import Path
 
 from . import TOP
 
-SIMULATIONS = r"(sim|lab|fault)-"
+# These simulations link the commands, which can call the system, so they do not count as deterministic.
+SIMULATIONS = r"sim-(laws|links|full-member)"
 STORAGE = "copies disks upgrade"
 # For each folder, the start of the names of its test programs, and its areas in tests/real. A file selects the row of
 # each folder above it. A file without a row selects the quick tier, and so do the folders in SHARED.
+# Deterministic programs (passes.py) need no row: any change of code selects them, and the programs that no row names.
 COVERAGE = {
     "admin/backup": (r"backup-|fuzz-pax", "backup volumes"),
     "admin/change": (r"setup-|sim-laws", "consensus copies disks machines"),
     "admin/client": (r"setup-|cli-", "cli consensus copies machines monitor tls"),
-    "admin/hold": (r"sim-exclusive", "locks volumes"),
+    "admin/hold": (None, "locks volumes"),
     "admin/monitor": (r"cli-monitor", "copies kv monitor"),
     "admin/recover": (None, "copies disks"),
     "admin/service": (r"cli-(local|service)", "locks"),
     "admin/setup": (r"setup-", "copies disks machines manual"),
     "admin/standby": (None, "standby"),
-    "admin/standby/transfer": (r"sim-standby", ""),
-    "admin/verify": (r"verify", "sharing"),
-    "base": (r"base-", ""),
+    "admin/verify": (None, "sharing"),
+    "base": (r"base-(calendar|check|crc)", ""),
     "bench": (None, "bench"),
     "cli": (r"cli-", "cli"),
     "cli/admin": (None, "consensus copies disks monitor tls"),
@@ -40,9 +41,9 @@ COVERAGE = {
     "daemon/volume": (r"daemon-", "volumes"),
     "debian": (None, "install"),
     "docs": (None, "manual"),
-    "fs": (r"fs-|kv-|fuzz-(store|import)|sim-(cluster|quotas|snapshots|standby|volumes)", "backup fs volumes"),
+    "fs": (r"kv-(bounds|store)|fuzz-(store|import)", "backup fs volumes"),
     "io": (r"io-", "disks links tls"),
-    "kv": (rf"kv-|fuzz-(wire|store|server|client)|{SIMULATIONS}", "kv upgrade"),
+    "kv": (rf"kv-(bounds|store)|fuzz-(wire|store|server|client)|{SIMULATIONS}", "kv upgrade"),
     "kv/client": (None, "consensus links"),
     "kv/gateway": (r"fuzz-gateway", ""),
     "kv/lock": (None, "locks"),
@@ -51,16 +52,16 @@ COVERAGE = {
     "kv/store": (None, "backup copies locks sharing volumes"),
     "man": (None, ""),
     "mount": (r"mount-|fuzz-ledger", "exports fs inotify locks restart sharing space volumes"),
-    "mount/cache": (r"sim-(cache|kept|writeback|mounts|nearby|paths)", "writeback"),
+    "mount/cache": (None, "writeback"),
     "mr": (r"mr-|fuzz-(mr|coord|worker|lab|data|jsonl)", "mr"),
     "mr/lab": (None, "labs"),
     "packaging": (None, "exports install monitor volumes"),
-    "raft": (rf"raft-|explore|fuzz-(peer|log)|{SIMULATIONS}", f"consensus links {STORAGE}"),
+    "raft": (rf"raft-log_place|fuzz-(peer|log)|{SIMULATIONS}", f"consensus links {STORAGE}"),
     "raft/core": (None, "labs"),
     "sim": (SIMULATIONS, "labs"),
     "scripts": (r"lint-cache", "install"),
     "tests/fixtures": (r"mount-ledger|replay", "backup mr upgrade volumes"),
-    "tests/lab": (r"lab-", "labs"),
+    "tests/lab": (None, "labs"),
     "tests/mutants": (r"mutants", ""),
     "tests/run.py": (r"runner", "cli"),
     "tests/runner": (r"runner", "cli"),
@@ -70,6 +71,7 @@ COVERAGE = {
     "README.md": (None, "manual"),
 }
 SHARED = "base", "cli", "admin/client", "util"
+CODE = ".c", ".cc", ".h", ".def", ".c.in", "meson.build"
 HELPER_FOLDERS = "lib", "old"
 LOADS_MODULE = "(^from |^import |(-m unittest|run_python) .*)"
 VARIANT = "(-writeback|-inotify)?$"
@@ -147,10 +149,15 @@ def pattern_of(path):
                      cases_pattern(lambda case: case.parent.name in areas)])
 
 
+def has_row(program: str) -> bool:
+    return any(pattern and re.match(pattern, program.partition("/")[2]) for pattern, _ in COVERAGE.values())
+
+
 class Changes:
     def __init__(self, files, done=()):
         """The tests in `done` have already run."""
         self.files, self.done = files, done
+        self.has_code = any(path.endswith(CODE) for path in files)
         self.patterns = {ALWAYS, *map(pattern_of, map(Path, files))}
         if any(Path(path).is_relative_to(folder) for path in files for folder in SHARED):
             self.patterns.add(None)

@@ -61,6 +61,7 @@ class Run:
     output: str
     load: str
     beside: tuple = ()          # the tests that were running when it ended
+    is_reused: bool = False     # the test did not run, because it has passed before (passes.py)
 
     @property
     def failed(self):

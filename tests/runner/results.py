@@ -73,7 +73,8 @@ class Results:
         elif run.failed:
             print(f"FAILED   {name}  {used}  {headline(run)}", flush=True)
         else:
-            print(f"ok       {name}  {used}" + (f"\n{run.output.rstrip()}" if run.test.show else ""), flush=True)
+            line = f"reused   {name}" if run.is_reused else f"ok       {name}  {used}"
+            print(line + (f"\n{run.output.rstrip()}" if run.test.show else ""), flush=True)
             for part, why in re.findall(r"^skipped: ([\w-]+): (.*)$", run.output, re.M):
                 self.skip(f"{name}: {part}", why)
 
@@ -94,4 +95,6 @@ class Results:
             print(f"FAILED: {run.test.name}: {headline(run)} (log {run.test.log})")
         for name, failures in self.rates.items():
             print(f"{name} failed in {sum(failures)} of {len(failures)} further runs, which only measure its rate")
+        if reused := sum(run.is_reused for run in self.runs):
+            print(f"{reused} of the passes were reused from earlier runs; --fresh runs those tests too")
         print(f"{len(self.passed)} passed, {len(self.failed)} failed, {len(self.skipped)} skipped")

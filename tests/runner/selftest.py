@@ -14,8 +14,9 @@ sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from runner import TOP, budget, catalog, changed, closest, coverage, execute  # noqa: E402
 
 TESTS = {"lint": "gate", "unit/tidy": "quick", "unit/fs-ops": "quick", "unit/mr-job": "full",
-         "unit/sim-lock-faults": "quick", "real/mr-ssh": "full", "real/subdir": "full",
+         "unit/kv-store": "quick", "unit/sim-lock-faults": "quick", "real/mr-ssh": "full", "real/subdir": "full",
          "real/subdir-writeback": "full", "real/mr-record-limit": "long", "real/cli-arguments": "full"}
+QUICK = {"unit/fs-ops", "unit/kv-store", "unit/sim-lock-faults"}
 
 
 def selected(*files, tier="full"):
@@ -26,7 +27,7 @@ def selected(*files, tier="full"):
 class Selection(unittest.TestCase):
     def test_a_folder_selects_its_tests_within_the_tier(self):
         self.assertEqual(selected("mr/job/job.c"), {"unit/mr-job", "real/mr-ssh"})
-        self.assertEqual(selected("mr/job/job.c", "fs/inode.c", tier="quick"), {"unit/fs-ops"})
+        self.assertEqual(selected("mr/job/job.c", "fs/inode.c", tier="quick"), {"unit/kv-store"})
 
     def test_storage_selects_the_cases_about_copies_and_disks(self):
         for path in "kv/space/place.c", "raft/log/stores/store.c", "raft/data/refill.c":
@@ -59,10 +60,10 @@ class Selection(unittest.TestCase):
         self.assertEqual({str(folder) for folder in folders} - set(changed.COVERAGE), set())
 
     def test_shared_code_selects_its_tests_and_the_quick_tier(self):
-        self.assertEqual(selected("cli/main.c"), {"real/cli-arguments", "unit/fs-ops", "unit/sim-lock-faults"})
+        self.assertEqual(selected("cli/main.c"), {"real/cli-arguments", *QUICK})
 
     def test_any_other_file_selects_the_quick_tier(self):
-        self.assertEqual(selected("meson.build"), {"unit/fs-ops", "unit/sim-lock-faults"})
+        self.assertEqual(selected("meson.build"), QUICK)
         self.assertEqual(selected(), set())
 
 
@@ -114,11 +115,11 @@ class Closest(unittest.TestCase):
         self.assertIn("test_that_vanished no longer exists", notices.getvalue())
 
     def test_changes_start_with_the_closest_tests_and_repeat_only_programs_that_ran_in_part(self):
-        first = closest.Closest(["fs/inode.c"], {"fs/inode.c": ["unit/fs-ops", "unit/fs-model:test_part"]})
+        first = closest.Closest(["fs/inode.c"], {"fs/inode.c": ["unit/kv-store", "unit/kv-bounds:test_part"]})
         rest = changed.Changes(first.files, first.names)
         stages = {name: (first.concern(name, "quick"), rest.concern(name, "quick"))
-                  for name in ("unit/fs-ops", "unit/fs-model", "real/subdir")}
-        self.assertEqual(stages, {"unit/fs-ops": (True, False), "unit/fs-model": (True, True),
+                  for name in ("unit/kv-store", "unit/kv-bounds", "real/subdir")}
+        self.assertEqual(stages, {"unit/kv-store": (True, False), "unit/kv-bounds": (True, True),
                                   "real/subdir": (False, True)})
 
     def test_costs_are_those_of_the_reference_machine_whatever_the_load(self):
@@ -133,7 +134,7 @@ class Tiers(unittest.TestCase):
     def test_the_gate_names_each_test_that_it_leaves_out(self):
         gate = catalog.Selection("gate", [])
         included = {name for name, tier in TESTS.items() if gate.includes(name, tier)}
-        self.assertEqual(included, {"lint", "unit/tidy", "unit/fs-ops", "unit/sim-lock-faults"})
+        self.assertEqual(included, {"lint", "unit/tidy", *QUICK})
         self.assertEqual(gate.left_out, {name: tier for name, tier in TESTS.items() if name not in included})
 
     def test_the_full_suite_leaves_out_only_the_long_tests(self):
