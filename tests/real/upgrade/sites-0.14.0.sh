@@ -21,6 +21,11 @@ kept='map([.name, .volume, .should_run, [.machines[].host]])'
 diff <(jq "$kept" record/services.json) <(on home service list --json | jq "$kept")
 for name in web mail; do expect 0 "^$name\$" cat "$M/$name/data"; done
 
+say "a service that should run keeps its volume, although no machine holds it"
+on home volume release --force /web
+on home volume list /web --json | grep '"holder": null'
+expect 1 'has not been stopped' on home volume delete --recursive --yes /web
+
 say "the standby keeps the history of both volumes"
 while read -r name state; do expect 0 "^$state\$" cat "vault/mnt/latest/db/.snapshots/$name/state"; done <record/db
 on vault snapshot list --json | jq --exit-status 'any(.volumes[]; .id == 5 and .count == 3)'

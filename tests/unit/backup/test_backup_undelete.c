@@ -12,6 +12,7 @@
 #include "admin/backup/archive/sink.h"
 #include "admin/backup/archive/writer.h"
 #include "admin/backup/increment.h"
+#include "admin/backup/marks.h"
 #include "admin/backup/undelete/draft.h"
 #include "admin/hold/hold.h"
 #include "base/format.h"
@@ -992,6 +993,18 @@ static void undelete_loses_no_volume(void **state)
     end_world();
 }
 
+static void a_volume_whose_files_the_snapshot_omits_returns_unfinished(void **state)
+{
+    start_world(1);
+    make_file(make_volume("db", KV_UNSCHEDULED), "table");
+    make_volume("blank", KV_UNSCHEDULED);
+    const struct fs_snapshot night = take_scheduled();
+    undelete_to(&night, "/above/t", "/above/copy", NULL);
+    assert_true(is_unfinished(volume_at("above/copy/db")));
+    assert_false(is_unfinished(ino_of("above/copy/blank")));
+    end_world();
+}
+
 static void a_deleted_volume_keeps_its_schedule(void **state)
 {
     const uint64_t id = start_with_database();
@@ -1095,7 +1108,8 @@ static void discarding_a_draft_does_not_make_a_refused_undelete_incomplete(void 
     end_world();
 }
 
-static void undelete_discards_a_users_draft_but_no_directory_of_another_in_it(void **state)
+/* The owner can have moved anything into a draft that root has lent to her, although it has root's mark. */
+static void discard_users_draft(bool is_lent)
 {
     const struct backup__draft_name draft = backup__draft_name(slice_str("copy"), OWNER);
     const struct fs_snapshot snapshot = start_world(1);
@@ -1103,10 +1117,19 @@ static void undelete_discards_a_users_draft_but_no_directory_of_another_in_it(vo
     const uint64_t own = make_file(make(dir, "own", S_IFDIR | 0500), "file"), foreign = make(dir, "d", S_IFDIR | 0777);
     const uint64_t kept = make_file(foreign, "file");
     change((struct kv_op){.code = KV_SETATTR, .ino = foreign, .flags = FS_SET_UID, .uid = OWNER + 1});
+    if (is_lent)
+        change((struct kv_op){
+            .code = KV_SETXATTR, .ino = dir, .name = slice_str(UNFINISHED_XATTR), .data = slice_str("1" MARK_LENT)});
     undelete_to(&snapshot, "/above/t", "/above/copy", NULL);
     assert_int_equal(fs_getattr(store(), own, &(struct fs_attr){0}), -ENOENT);
     assert_int_equal(fs_child(store(), foreign, slice_str("file"), NULL), kept);
     end_world();
+}
+
+static void undelete_discards_a_users_draft_but_no_directory_of_another_in_it(void **state)
+{
+    discard_users_draft(false);
+    discard_users_draft(true);
 }
 
 /* Returns how many of the two runs have lost, or -1 if the first has ended before the second was to begin. */
@@ -1339,6 +1362,18 @@ static void set_mode(const char *path, uint32_t mode)
     change((struct kv_op){.code = KV_SETATTR, .ino = ino_of(path), .flags = FS_SET_MODE, .mode = mode});
 }
 
+static void undelete_gives_a_closed_file_its_last_permissions(void **state)
+{
+    struct fs_attr attr;
+    const struct fs_snapshot snapshot = start_world(1);
+    set_mode("above/t/sub/b", 0600);
+    remove_entry(ino_of("above/t/sub"), "b", KV_UNLINK);
+    undelete_to(&snapshot, "/above/t", "/above/t", NULL);
+    assert_int_equal(fs_walk(store(), slice_str("above/t/sub/b"), &attr), 0);
+    assert_int_equal(attr.mode, S_IFREG | 0600);
+    end_world();
+}
+
 static void undelete_shows_no_entry_to_more_users(void **state)
 {
     const struct fs_snapshot snapshot = start_world(1);
@@ -1438,8 +1473,10 @@ int main(void)
         cmocka_unit_test(a_rollback_passes_borders_below_its_top),
         cmocka_unit_test(a_restore_loses_no_volume),
         cmocka_unit_test(undelete_loses_no_volume),
+        cmocka_unit_test(a_volume_whose_files_the_snapshot_omits_returns_unfinished),
         cmocka_unit_test(a_deleted_volume_keeps_its_schedule),
         cmocka_unit_test(a_restore_into_a_part_leaves_the_mark_of_another),
+        cmocka_unit_test(undelete_gives_a_closed_file_its_last_permissions),
         cmocka_unit_test(undelete_shows_no_entry_to_more_users),
         cmocka_unit_test(undelete_fills_no_directory_of_another_owner),
         cmocka_unit_test(a_copy_reopens_no_file),
