@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 240
+# tier: gate
 # writeback: yes
 # On a cluster made by `init`: deleted space returns at once, and history stays within reach after renames and restores.
 # shellcheck source=tests/real/lib/net.sh

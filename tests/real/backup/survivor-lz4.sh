@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 120
+# tier: gate
 # On the last disk, a bad page of compressed data costs only its file.
 . "$TOP/tests/real/lib/cluster.sh"
 . "$TOP/tests/real/lib/compression.sh"

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 400
+# tier: gate
 # writeback: long
 # The commands accept sizes and clusters as people type them, and point to the right command or syntax.
 # shellcheck source=tests/real/lib/cluster.sh

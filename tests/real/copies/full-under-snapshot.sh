@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 300
+# tier: gate
 # Under a snapshot, emptying a file or removing one of its names enlarges the metadata. While another program keeps the
 # disk full, such changes are refused before they stop the log. Changes that can free space still work.
 # shellcheck source=tests/real/lib/cluster.sh

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 600
+# tier: gate
 # Films that exist already get parity where they are. Data that a document shares stays in copies, and the files of older
 # snapshots can still be restored to any place.
 # shellcheck source=tests/real/lib/parity.sh

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 120
+# tier: gate
 # A cluster of one machine survives a truncated checkpoint and a bad block in its newest entries.
 . "$TOP/tests/real/lib/lib.sh"
 cd "$WORK"

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 300
+# tier: gate
 # tsan: yes
 # A lone node has to scan its store, in which runs of 64 KiB have destroyed the headers of every large batch. It loses
 # only the data in those runs.

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 300
+# tier: gate
 # Nothing that a data disk could block is shared with the rest of a node. The loop's thread makes no call on such a disk,
 # and no thread maps one of its files, because mmap(2) holds a lock of the whole process while it waits for the disk. The
 # files of the log are mapped, but only through descriptors that leave the access time alone.
@@ -29,7 +30,7 @@ q status -C "$C"
 q scrub -C "$C"
 for page in metrics health ""; do curl -s "http://127.0.0.1:7180/$page" >/dev/null; done
 for n in {1..4}; do q kv -C "$C" delete "film$n"; done
-sleep 3
+sleep 3     # The node frees their space later, and the trace must show that its loop takes no part.
 kill $tracer
 wait $tracer || true
 

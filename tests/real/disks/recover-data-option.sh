@@ -1,4 +1,5 @@
 #!/usr/bin/env bash
+# tier: gate
 # A data directory outside --dir does not lead to its machine's settings, so recover names the path that does.
 # shellcheck source=tests/real/lib/lib.sh
 . "$TOP/tests/real/lib/lib.sh"

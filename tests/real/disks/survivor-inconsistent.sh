@@ -1,4 +1,5 @@
 #!/usr/bin/env bash
+# tier: gate
 # needs: nothing
 # The export does not report success for a tree that has correct checksums, but has lost a name.
 . "$TOP/tests/real/lib/lib.sh"

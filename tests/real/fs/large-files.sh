@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 120
+# tier: gate
 # tsan: yes
 # cp writes large extents in both mount modes, and a node says when its scrub cannot keep the schedule.
 . "$TOP/tests/real/lib/lib.sh"

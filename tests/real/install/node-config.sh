@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 120
+# tier: gate
 # `quorumfs node --config` runs a node from node.conf, and refuses a mistake or a clone with exit code 2.
 # shellcheck source=tests/real/lib/net.sh
 . "$TOP/tests/real/lib/net.sh"

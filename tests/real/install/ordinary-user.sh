@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 120
+# tier: gate
 # Who is not root has a cluster of his own by `up`, and can use its mount.
 . "$TOP/tests/real/lib/lib.sh"
 for t in unshare setpriv fusermount3; do command -v $t > /dev/null || skip "there is no $t here"; done

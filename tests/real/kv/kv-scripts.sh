@@ -1,4 +1,5 @@
 #!/usr/bin/env bash
+# tier: gate
 # kv obeys --absent, refuses impossible prefixes, and reads transaction scripts as editors save them.
 . "$TOP/tests/real/lib/lib.sh"
 up --no-mount

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 200
+# tier: gate
 # A change of more keys than history can tell ends watches with exit code 6 and the revision from which they may go on;
 # nothing else is lost.
 . "$TOP/tests/real/lib/lib.sh"

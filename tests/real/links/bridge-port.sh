@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 400
+# tier: gate
 # On a bridge, the traffic that competes with a link is that of the port towards the peer, which includes the guests.
 # shellcheck source=tests/real/lib/net.sh
 . "$TOP/tests/real/lib/net.sh"

@@ -1,4 +1,5 @@
 #!/usr/bin/env bash
+# tier: gate
 # The three nodes of `up` share one disk, so the cluster's size is a third of it, like its free space. With the whole disk
 # as the size, an empty cluster would be reported as nearly full.
 # shellcheck source=tests/real/lib/lib.sh

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 120
+# tier: gate
 # The nodes of one machine divide the memory limit of any control group that contains them, and no other limit.
 # shellcheck source=tests/real/lib/lib.sh
 . "$TOP/tests/real/lib/lib.sh"

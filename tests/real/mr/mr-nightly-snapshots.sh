@@ -1,4 +1,5 @@
 #!/usr/bin/env bash
+# tier: gate
 # needs: fuse
 # An update from each night's snapshot deletes the results of deleted files, but not those of another folder.
 # shellcheck source=tests/real/lib/lib.sh

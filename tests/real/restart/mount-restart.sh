@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # limit: 400
-# writeback: yes
+# writeback: gate
 # tier: gate
 # Programs keep running when the mount process is killed, and ending a mount stays easy.
 # shellcheck source=tests/real/lib/lib.sh

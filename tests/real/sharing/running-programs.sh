@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 200
+# tier: gate
 # writeback: yes
 # A program that runs from one mount cannot be overwritten through another, but it can be replaced.
 # shellcheck source=tests/real/lib/lib.sh

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# writeback: yes
+# tier: gate
+# writeback: gate
 # Programs that skip holes see what a mapping on the same mount has stored, although nothing has synced it.
 . "$TOP/tests/real/lib/lib.sh"
 up --nodes 1

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 200
+# tier: gate
 # An owner gets a file back from the snapshots that a standby has taken of a volume, also after the volume is deleted.
 # shellcheck source=tests/real/lib/pairs.sh
 . "$TOP/tests/real/lib/pairs.sh"

@@ -1,4 +1,5 @@
 #!/usr/bin/env bash
+# tier: gate
 # `du` shows everything that a quota counts, and its advice frees the excess of a compressed file.
 . "$TOP/tests/real/lib/cluster.sh"
 C=1=$(addr 1)

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 180
+# tier: gate
 # writeback: yes
 # A sub-directory mount shows only its directory, and commands find the right files from inside a mount or by its path.
 . "$TOP/tests/real/lib/lib.sh"

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 240
+# tier: gate
 # A restore recreates volumes and their limits, also from increments. Where it cannot, it refuses before any change.
 . "$TOP/tests/real/lib/lib.sh"
 . "$TOP/tests/real/lib/admin.sh"
