@@ -37,7 +37,7 @@ static const struct option_row options[] = {
     {"--mountpoint DIR", OPTION_CALL, FIELD(tie.points),
      "where the units keep their data (default: /srv/NAME); it can be repeated", .call = take_directory,
      .verbs = "add"},
-    {"--local DIR", OPTION_CALL, FIELD(tie.locals), "a directory in /var/lib that need not move; it can be repeated",
+    {"--local DIR", OPTION_CALL, FIELD(tie.locals), "a directory that need not move; it can be repeated",
      .call = take_directory, .verbs = "add"},
     {"--volume PATH", OPTION_PATH, FIELD(tie.volume), "the volume in the cluster (default: /NAME)", .verbs = "add"},
     {"-o, --options OPTIONS", OPTION_TEXT, FIELD(tie.options), "mount options, such as writeback", .verbs = "add",

@@ -21,6 +21,7 @@ daemon_sources = files(
   'service/contend.c',
   'service/jobs.c',
   'service/watch.c',
+  'service/writes.c',
   'standby_service.c',
   'succession.c',
   'upgrade.c',

@@ -36,6 +36,7 @@ struct contender_machine {
     const char *cause;     /* of a failure of the units */
     const char *dead_link; /* says which address has no link */
     const char *warning;   /* about a unit that cannot move the service */
+    const char *outside;   /* a local file that the service has written */
     enum { CONTENDER_NO_VERDICT, CONTENDER_CHECK_PASSED, CONTENDER_CHECK_FAILED } verdict; /* since the last step */
     bool is_deactivating;    /* systemd stops a unit of its own accord, as at the start of a shutdown. */
     bool cannot_stay_frozen; /* The kernel cannot freeze the units, or something waits for their end. */

@@ -185,7 +185,7 @@ Each machine has *host*, *state* and *last\_reason*. Its state is *waiting*, *st
 *paused* if one of its units was stopped, *failed* if it has given up, *silent* if it may be frozen, *adding* if
 *service add* has not finished there, *drained*, *unfit* or *absent*. The field *drained* is a boolean. *difference*
 says why the machine is unfit, and *fault* why it does not answer. *failed\_unit* names a systemd unit that has
-failed.
+failed, and *outside\_file* a local file that does not move.
 
 ## locks
 

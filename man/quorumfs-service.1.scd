@@ -36,7 +36,7 @@ A service is a set of systemd units that run on whichever machine has their volu
 	mount point of any service.
 
 *--local* _DIR_
-	A directory in /var/lib that the units use, and that need not move. It can be repeated.
+	A directory that the units use, and that need not move. It can be repeated.
 
 *--volume* _PATH_
 	The volume, or a directory in it. The default is /_NAME_.

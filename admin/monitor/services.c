@@ -84,6 +84,15 @@ char *service_explain(const struct kv_service *service)
     return (char *)text.p;
 }
 
+char *service_explain_outside(const struct kv_service *service)
+{
+    const struct kv_service_machine *runner = kv_service_runner(service);
+    const struct member_words name = service_words(service->name);
+    return str_printf(
+        "the service %s has written %s, which would not move with it; run `quorumfs service add %s` on %s", name.text,
+        service_words(runner->outside).text, text_word(name.text).text, service_words(runner->host).text);
+}
+
 static json_t *text_json(const char *prefix, struct slice text)
 {
     if (!text.n) return json_null();
@@ -96,10 +105,10 @@ static json_t *text_json(const char *prefix, struct slice text)
 
 static json_t *machine_json(const struct kv_service *service, const struct kv_service_machine *m)
 {
-    return json_pack("{s:o, s:s, s:o, s:b, s:o, s:o, s:o}", "host", text_json("", m->host), "state",
+    return json_pack("{s:o, s:s, s:o, s:b, s:o, s:o, s:o, s:o}", "host", text_json("", m->host), "state",
                      service_machine_state_name(service, m), "last_reason", text_json("", m->reason), "drained",
                      m->is_drained, "difference", text_json("", m->difference), "fault", text_json("", m->fault),
-                     "failed_unit", text_json("", m->warning));
+                     "failed_unit", text_json("", m->warning), "outside_file", text_json("", m->outside));
 }
 
 json_t *service_json(const struct kv_service *service)
@@ -140,6 +149,10 @@ static void check_machines(struct problems *list, const struct kv_service *s, co
     const struct kv_service_machine *runner = kv_service_runner(s);
     SCOPED_BUF unfit = {0};
     for (const struct kv_service_machine *m = s->machines; m < s->machines + s->count; m++) {
+        if (m->outside.n)
+            PROBLEM_ADD(list, SERVICE_DATA_OUTSIDE, .kind = "volume", .name = path,
+                        .detail = service_words(m->outside).text, .amount = service_words(m->host).text,
+                        .advice = text_word(service_words(s->name).text).text);
         if (!m->session || (!m->difference.n && (!m->fault.n || m == runner || m->is_drained))) continue;
         SCOPED_TEXT obstacle = service_obstacle(m);
         buf_printf(&unfit, "%s%s", unfit.n ? "; " : "", obstacle);
@@ -196,6 +209,7 @@ char *services_objection(const struct cluster_facts *f, const uint64_t *members,
         if (!kv_service_decode(f->nodes[f->leader].status.volumes.v[i].service, &s) || s.is_stopped) continue;
         const struct kv_service_machine *runner = kv_service_runner(&s);
         bool survives = !runner;
+        if (runner && runner->outside.n && stops(f, members, count, runner->host)) return service_explain_outside(&s);
         for (const struct kv_service_machine *m = s.machines; m < s.machines + s.count; m++)
             survives |= (m == runner || kv_machine_is_able(m)) && !stops(f, members, count, m->host);
         if (!survives)

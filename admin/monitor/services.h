@@ -17,6 +17,8 @@ void service_print_lines(struct kv_service_description description, const char *
 char *service_obstacle(const struct kv_service_machine *machine);
 /* Returns why it does not run, such as "host1 has given up, because ...". The caller frees it. */
 char *service_explain(const struct kv_service *service);
+/* Returns why it should not move while its machine reports a file outside the mount points. The caller frees it. */
+char *service_explain_outside(const struct kv_service *service);
 json_t *service_json(const struct kv_service *service);
 bool services_exist(const struct cluster_facts *f);
 /* Returns an array of all services that the leader has reported. */

@@ -8,7 +8,6 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#include "admin/client/host/mount_table.h"
 #include "admin/service/local.h"
 #include "admin/service/points.h"
 #include "admin/service/units.h"
@@ -287,38 +286,6 @@ static int check_layout(struct orders *o, const struct fill *fill)
     return EXIT_OK;
 }
 
-/* Packages link to their settings, programs, logs and caches, which each machine has for itself. */
-static bool leads_to_local_data(const char *link, const struct unit_list *points, char target[PATH_MAX])
-{
-    static const char *const harmless[] = {"/dev", "/etc",     "/proc",      "/run",       "/sys",
-                                           "/tmp", "/usr/lib", "/usr/share", "/var/cache", "/var/log"};
-    struct mount_entry shared;
-    struct stat st;
-    if (mount_table_locate(link, &shared, target)) return false;
-    if (!realpath(link, target) || stat(target, &st) != 0 || !S_ISDIR(st.st_mode)) return false;
-    for (size_t i = 0; i < sizeof harmless / sizeof *harmless; i++)
-        if (kv_path_contains(slice_str(harmless[i]), slice_str(target))) return false;
-    for (size_t i = 0; i < points->n; i++)
-        if (path_is_within(target, points->v[i])) return false;
-    return true;
-}
-
-/* The next machine would run without those files, such as PostgreSQL's log on a second disk. */
-static int refuse_outward_links(const char *top, const struct unit_list *points)
-{
-    char target[PATH_MAX];
-    FTS *walk = local_walk(top);
-    int code = EXIT_OK;
-    for (const FTSENT *e; !code && walk && (e = fts_read(walk));)
-        if (e->fts_info == FTS_SL && leads_to_local_data(e->fts_path, points, target))
-            code = fail(EXIT_FAILED,
-                        "the link %s leads to %s, which would not move; replace it with that directory, or, if all "
-                        "machines share that, remove the link until this command has finished",
-                        text_show(slice_str(e->fts_path)).text, text_show(slice_str(target)).text);
-    if (walk) fts_close(walk);
-    return code;
-}
-
 bool fill_is_first(const struct kv_service *service)
 {
     for (unsigned i = 0; i < service->count; i++)
@@ -352,11 +319,8 @@ int fill_prepare(struct orders *o, struct fill *fill)
         volumes_find(&o->volumes, fill->volume, &(struct fs_attr){0}) == -ENOENT)
         code = fail(EXIT_FAILED, "%s would be inside the volume /%s; create that directory, or choose another --volume",
                     fill->volume, text_show(s->key).text);
-    for (size_t i = 0; !code && (fill_is_first(s) || fill->stored->n) && i < fill->points->n; i++) {
-        const char *point = fill->resolved->v[i];
-        code = refuse_outward_links(point, fill->resolved);
-        if (!code) code = local_refuse_hard_links(point, point);
-    }
+    for (size_t i = 0; !code && (fill_is_first(s) || fill->stored->n) && i < fill->points->n; i++)
+        code = local_refuse_hard_links(fill->resolved->v[i], fill->resolved->v[i]);
     const int err = code || s->volume ? 0 : volumes_create(&o->volumes, fill->volume, &settings);
     if (err && err != -EEXIST)
         return fail(EXIT_FAILED, "cannot create the volume %s: %s", fill->volume, volumes_explain(err));

@@ -21,9 +21,9 @@ bool fill_has_files(struct orders *o, const char *path);
 
 /* Both print their errors and return exit codes. */
 
-/* Refuses a local directory whose owner differs from that of the volume, and links between it and
- * other local data. Otherwise it creates the volume if that is missing, and tells the cluster of a new service, so
- * that health reports a command that never finishes. `o` has fetched the volume's service. */
+/* Refuses a local directory whose owner differs from that of the volume, and hard links between it and other
+ * local data. Otherwise it creates the volume if that is missing, and tells the cluster of a new service, so that
+ * health reports a command that never finishes. `o` has fetched the volume's service. */
 int fill_prepare(struct orders *o, struct fill *fill);
 /* Covers the mount points, and copies their files into a volume that has neither a service nor files. If some are
  * `stored`, it copies those of the others. The local files stay as they are. */

@@ -221,6 +221,7 @@ static void print_service(const struct kv_service *s)
         if (m->difference.n) printf("; it %s", service_words(m->difference).text);
         if (m->fault.n) printf("; %s", service_words(m->fault).text);
         if (m->warning.n) printf("; %s has failed", service_words(m->warning).text);
+        if (m->outside.n) printf("; %s does not move", service_words(m->outside).text);
         if (m->reason.n) printf("; it last gave up because %s", service_words(m->reason).text);
         putchar('\n');
     }
@@ -349,6 +350,13 @@ static const struct kv_service_machine *machine_on(const struct kv_service *s, c
     return found;
 }
 
+static int refuse_move(char *obstacle)
+{
+    fail(EXIT_FAILED, "nothing was stopped, because %s", obstacle);
+    free(obstacle);
+    return EXIT_FAILED;
+}
+
 static int move_by_order(struct orders *o, const char *host)
 {
     const struct kv_service *s = &o->service;
@@ -362,10 +370,8 @@ static int move_by_order(struct orders *o, const char *host)
         return fail(EXIT_FAILED, "%s%s for %s, so nothing was stopped; `quorumfs service list` shows its machines",
                     host ? text_show(slice_str(host)).text : "no other machine", host ? " does not wait" : " waits",
                     name.text);
-    if (chosen != runner && !kv_machine_is_able(chosen)) {
-        SCOPED_TEXT obstacle = service_obstacle(chosen);
-        return fail(EXIT_FAILED, "nothing was stopped, because %s", obstacle);
-    }
+    if (chosen != runner && !kv_machine_is_able(chosen)) return refuse_move(service_obstacle(chosen));
+    if (chosen != runner && runner && runner->outside.n) return refuse_move(service_explain_outside(s));
     const uint64_t former = runner ? runner->id : 0, target = chosen->id;
     int code = give(o, target == former ? KV_SERVICE_START : KV_SERVICE_MOVE, target);
     if (!code) code = await_running(o);
@@ -390,7 +396,9 @@ int orders_move(struct orders *o, const char *name, const char *host)
 static int check_drain(const struct kv_service *s, const struct kv_service_machine *m)
 {
     if (m->session && !m->has_details) return orders_refuse_outdated(m);
-    if (s->is_stopped || m != kv_service_runner(s) || kv_service_successor(s, m->id)) return EXIT_OK;
+    if (s->is_stopped || m != kv_service_runner(s)) return EXIT_OK;
+    if (m->outside.n) return refuse_move(service_explain_outside(s));
+    if (kv_service_successor(s, m->id)) return EXIT_OK;
     return fail(
         EXIT_FAILED,
         "no other machine can take %s, so nothing was changed; see `quorumfs service list`, or stop that service",

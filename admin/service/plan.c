@@ -236,8 +236,7 @@ static int check_point(struct service_plan *p, size_t at)
     const char *point = p->resolved.v[at];
     struct mount_entry other;
     struct stat st;
-    if (text_word_position("/boot /dev /etc /proc /run /sys /tmp /usr /var /var/lib /var/log " POINT_PRIVATE, point) >=
-        0)
+    if (outside_is_of_system(point))
         return usage_error("service", "--mountpoint needs a directory that only this service uses");
     for (size_t i = 0; i < at; i++) {
         SCOPED_TEXT earlier = point_directory(p->points.v[i]), name = point_directory(p->points.v[at]);
@@ -272,7 +271,8 @@ static int choose_directories(struct service_plan *p)
     p->resolved = points_resolve(&p->points);
     if (!p->resolved.n) return usage_error("service", "each --mountpoint needs a directory of its own");
     for (size_t i = 0; !code && i < p->points.n; i++) code = check_point(p, i);
-    return !code && outside.n && !outside_is_settled(p, outside.v[0]) ? outside_refuse(p, outside.v[0]) : code;
+    SCOPED_UNITS settled = outside_settled(&p->settings);
+    return !code && outside.n && !outside_is_within(outside.v[0], &settled) ? outside_refuse(p, outside.v[0]) : code;
 }
 
 /* The layout of the volume follows from the mount points, so a change of those must not leave files behind. */
@@ -341,9 +341,9 @@ static int refuse_unused_default(const struct service_plan *p)
 
 static int check_data(const struct service_plan *p)
 {
-    SCOPED_TEXT named = p->defines ? outside_named(p) : NULL;
-    SCOPED_TEXT opened = !named && (p->defines || p->is_held) ? outside_opened(p) : NULL;
-    if (named || opened) return outside_refuse(p, named ? named : opened);
+    SCOPED_TEXT directory = outside_find(p, p->defines ? OUTSIDE_NAMED : p->is_held ? OUTSIDE_USED : OUTSIDE_RECORDED);
+    if (directory) return outside_refuse(p, directory);
+    if ((fill_is_first(&p->orders->service) || p->stored.n) && outside_refuse_links(p)) return EXIT_FAILED;
     if (!p->defines) return EXIT_OK;
     const int code = refuse_unused_default(p);
     return code ? code : refuse_unwatched(&p->units);

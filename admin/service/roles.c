@@ -13,7 +13,7 @@
 
 #define PROPERTIES                                                                                                     \
     "ConsistsOf,BoundBy,Triggers,Wants,Requires,BindsTo,PartOf,Accept,User,DynamicUser,StateDirectory,Type,Restart,"   \
-    "RemainAfterExit,RuntimeMaxUSec,RequiresMountsFor,ReadWritePaths,FragmentPath"
+    "RemainAfterExit,RuntimeMaxUSec,RequiresMountsFor,ReadWritePaths,BindPaths,ExecStart,FragmentPath"
 
 enum { DIRECTORY_MODE = 0755, FILE_MODE = 0644 };
 

@@ -169,7 +169,7 @@ static int await_contender(const struct service_plan *p)
  * every machine, because another one would serve its own files. */
 static int refuse_late_data(struct service_plan *p)
 {
-    SCOPED_TEXT directory = outside_opened(p);
+    SCOPED_TEXT directory = outside_find(p, OUTSIDE_USED);
     SCOPED_BUF settings = {0};
     if (!directory) return EXIT_OK;
     put_bytes(&settings, p->own.settings);

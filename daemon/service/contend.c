@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "admin/client/cluster.h"
+#include "admin/service/outside.h"
 #include "base/format.h"
 #include "base/scoped.h"
 #include "daemon/service/jobs.h"
@@ -43,10 +44,15 @@ struct links {
     char dead_link[KV_SERVICE_TEXT_MAX + 1];
 };
 
+struct writes {
+    struct job job;
+    char *outside; /* the first file that the job has recorded, or NULL */
+};
+
 struct process {
     struct service_setup *setup;
     char host[HOST_NAME_MAX + 1];
-    char *mount_name, *notify_socket;
+    char *notify_socket;
     struct cli_client client;
     struct mount_upkeep upkeep;
     uint64_t reloaded_at;
@@ -58,6 +64,7 @@ struct process {
     uint64_t answers_until; /* as the kernel and systemd know it */
     bool is_frozen, must_replace;
     struct links *links;
+    struct writes *writes;
     uint64_t checked_at;
     int code;
 };
@@ -285,6 +292,13 @@ static void observe_setup(struct process *p)
     p->machine.dead_link = p->links->dead_link[0] ? p->links->dead_link : NULL;
 }
 
+static void observe_writes(struct process *p)
+{
+    reap_job(p, &p->writes->job);
+    free(p->writes->outside);
+    p->machine.outside = p->writes->outside = file_first_line(runtime_file(p->setup, OUTSIDE_RECORD).path);
+}
+
 static void observe(struct process *p)
 {
     struct contender_machine *m = &p->machine;
@@ -309,6 +323,7 @@ static void observe(struct process *p)
     m->cannot_stay_frozen = !p->setup->groups.path || m->must_exit || m->is_deactivating;
     observe_setup(p);
     observe_check(p);
+    observe_writes(p);
 }
 
 static void follow_check(struct process *p, bool may_check)
@@ -335,6 +350,7 @@ static void follow_plan(struct process *p, const struct contender_plan *plan)
     } else if (plan->units != CONTENDER_RUN && m->units != CONTENDER_NO_UNITS && p->unit_job.run != ending) {
         start_job(p, &p->unit_job, ending);
     }
+    if (m->units != CONTENDER_NO_UNITS && !p->writes->job.run) start_job(p, &p->writes->job, job_record_writes);
     if (plan->has_mount && m->mount == CONTENDER_NO_MOUNT) {
         p->news->is_mounted = false;
         if (start_job(p, &p->mount_job, job_mount)) m->mount = CONTENDER_MOUNTING;
@@ -352,6 +368,7 @@ static void replace_program(struct process *p)
     cancel_job(&p->unit_job);
     cancel_job(&p->survey_job);
     cancel_job(&p->check_job);
+    cancel_job(&p->writes->job);
     setenv(INHERITED_VARIABLE, until, 1);
     setenv("NOTIFY_SOCKET", p->notify_socket, 1);
     execvp(line[0], line);
@@ -404,6 +421,7 @@ static void adopt_service(struct process *p)
 static void run_loop(struct process *p, const struct cluster *cluster, uint64_t inherited)
 {
     const char *addresses[RAFT_PEERS_MAX];
+    SCOPED_TEXT mount_name = str_printf("%s:%s", p->host, p->setup->root);
     for (unsigned i = 0; i < cluster->n; i++) addresses[i] = cluster->members[i].addr;
     struct kv_client_config config = {.addrs = addresses,
                                       .naddrs = cluster->n,
@@ -427,7 +445,7 @@ static void run_loop(struct process *p, const struct cluster *cluster, uint64_t 
         .name = p->setup->name,
         .path = p->setup->settings.v[SERVICE_VOLUME],
         .host = p->host,
-        .mount_name = p->mount_name,
+        .mount_name = mount_name,
         .has_check = p->setup->settings.v[SERVICE_CHECK][0],
         .yields = unlink(runtime_file(p->setup, "yielded").path) == 0,
         .inherited = inherited,
@@ -445,8 +463,10 @@ int service_contend(const char *name)
 {
     struct cluster cluster;
     struct service_setup setup;
-    struct process p = {
-        .setup = &setup, .links = &(struct links){0}, .notify_socket = str_printf("%s", variable("NOTIFY_SOCKET"))};
+    struct process p = {.setup = &setup,
+                        .links = &(struct links){0},
+                        .writes = &(struct writes){.outside = NULL},
+                        .notify_socket = str_printf("%s", variable("NOTIFY_SOCKET"))};
     const uint64_t inherited = (uint64_t)atoll(variable(INHERITED_VARIABLE));
     unsetenv("NOTIFY_SOCKET");
     unsetenv(INHERITED_VARIABLE);
@@ -455,12 +475,11 @@ int service_contend(const char *name)
     fatal_unless(p.news != MAP_FAILED, "map shared memory");
     gethostname(p.host, HOST_NAME_MAX);
     p.code = read_setup(&setup, name);
-    if (!p.code) p.mount_name = str_printf("%s:%s", p.host, setup.root);
     if (!p.code && !inherited) p.code = job_guard(&setup, p.news);
     if (!p.code) p.code = cluster_parse("service", setup.settings.v[SERVICE_CLUSTER], &cluster);
     if (!p.code) run_loop(&p, &cluster, inherited);
     free_setup(&setup);
-    free(p.mount_name);
+    free(p.writes->outside);
     free(p.notify_socket);
     return p.code;
 }

@@ -9,7 +9,7 @@
  *   held        The units may start. It has the cluster and the volume.
  *   frozen      They may not start for now.
  *
- * The file "description" has the result of the last survey. */
+ * The file "description" has the result of the last survey, and "outside" that of job_record_writes(). */
 #ifndef QFS_DAEMON_SERVICE_JOBS_H
 #define QFS_DAEMON_SERVICE_JOBS_H
 
@@ -40,6 +40,7 @@ struct job_news {
     _Atomic enum contender_units units;
     _Atomic uint64_t frozen_at;          /* The parent sets it, in microseconds of CLOCK_MONOTONIC. */
     atomic_bool has_surveyed;            /* The parent clears it. */
+    atomic_bool has_reviewed;            /* A unit may have restarted. job_record_writes() clears it. */
     char cause[KV_SERVICE_TEXT_MAX + 1]; /* It is valid once job_run() has returned. */
     char warning[KV_SERVICE_TEXT_MAX + 1];
 };
@@ -58,6 +59,8 @@ job_fn job_kill;
 job_fn job_guard;
 /* Keeps the description current and new units bound, while job_run() does not. It never returns. */
 job_fn job_survey;
+/* Records the files that the units write outside the mount points, and returns a moment after they have ended. */
+job_fn job_record_writes;
 /* Runs the command of --check. */
 job_fn job_check;
 

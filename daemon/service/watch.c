@@ -248,6 +248,7 @@ static void conclude(struct watch *w, const struct round *r)
 {
     w->calm_rounds = r->is_changing ? 0 : w->calm_rounds + 1;
     w->has_started |= w->calm_rounds > 1;
+    w->news->has_reviewed = true;
     w->news->is_deactivating = r->is_deactivating;
     memcpy(w->news->warning, r->warning, sizeof r->warning);
     if (r->is_changing)

@@ -31,7 +31,9 @@ static void code_machine_details(struct codec c, struct kv_service_machine *m)
     code_slice16(c, m->difference);
     code_slice16(c, m->fault);
     code_slice16(c, m->warning);
-    codec_expect(c, max_u64(m->difference.n, max_u64(m->fault.n, m->warning.n)) <= KV_SERVICE_TEXT_MAX);
+    code_slice16(c, m->outside);
+    codec_expect(c, max_u64(m->difference.n, m->fault.n) <= KV_SERVICE_TEXT_MAX);
+    codec_expect(c, max_u64(m->warning.n, m->outside.n) <= KV_SERVICE_TEXT_MAX);
 }
 
 static void code_report(struct codec c, struct kv_service_machine *m)

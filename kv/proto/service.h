@@ -49,6 +49,7 @@ struct kv_service_machine {
     struct slice difference;                   /* from the description */
     struct slice fault;                        /* why clients get no answer there, or would get none */
     struct slice warning;                      /* about a unit that cannot move the service */
+    struct slice outside;                      /* a local file that the service has written, and that would not move */
     struct kv_service_description description; /* only in the report of a machine whose parts have changed */
 };
 

@@ -177,6 +177,7 @@ static void add_details(const struct contender *c, const struct contender_machin
     own->has_check = c->config.has_check;
     own->fault = text_of(fault_of(c, m));
     own->warning = text_of(c->phase == RUNNING ? m->warning : NULL);
+    own->outside = text_of(m->outside);
     if (has.n) kv_service_compare(c->service.description, m->description, difference);
     if (difference->n && has_units(c) && !kv_service_lacking(wanted, has).n && !kv_service_lacking(has, wanted).n)
         own->description = (struct kv_service_description){wanted, m->description.parts};
@@ -189,7 +190,8 @@ static bool is_recorded(const struct kv_service_machine *known, const struct kv_
     return known->state == own->state && known->holder == own->holder && known->has_failed == own->has_failed &&
            known->has_details == own->has_details && known->has_check == own->has_check &&
            slice_eq(known->difference, own->difference) && slice_eq(known->fault, own->fault) &&
-           slice_eq(known->warning, own->warning) && !own->description.settings.n;
+           slice_eq(known->warning, own->warning) && slice_eq(known->outside, own->outside) &&
+           !own->description.settings.n;
 }
 
 static enum kv_machine_state state_of(const struct contender *c, const struct contender_machine *m)

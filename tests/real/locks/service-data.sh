@@ -3,20 +3,11 @@
 # All data of a service moves, or `service add` refuses. A further machine gets the service from its description, and one
 # that differs does not take it (law 15).
 # shellcheck disable=SC2016 # The scripts for `on` are expanded on the machines.
-# shellcheck source=tests/real/lib/managers.sh
-. "$TOP/tests/real/lib/managers.sh"
-# shellcheck source=tests/real/lib/remedy.sh
-. "$TOP/tests/real/lib/remedy.sh"
-power_on_with_package
-form_cluster >/dev/null 2>&1
-C=/etc/quorumfs
-q() { on 3 "quorumfs $(printf '%q ' "$@")"; }
-lists() { q service list | tr -d '\n' | grep -E "$1"; }
-install_units "$TOP/packaging"
-unit() { printf '%s\n' "${@:2}" >"units/$1"; }
+# shellcheck source=tests/real/lib/services.sh
+. "$TOP/tests/real/lib/services.sh"
 advised() { grep -o 'add `--[^`]*' <<<"$said" | cut -c6-; }
 unit rows.service '[Service]' "ExecStart=sh -c 'exec sleep infinity 3>>/var/lib/rows/table'"
-unit late.service '[Service]' "ExecStart=sh -c 'exec sleep infinity 3>>/var/lib/late/table'"
+unit late.service '[Service]' "ExecStart=sh -c 'exec sleep infinity 3>>/mnt/disk/late/table'"
 unit cache.service '[Unit]' RequiresMountsFor=/var/lib/cache/pages '[Service]' 'ExecStart=sleep infinity'
 unit pg.service '[Service]' Type=oneshot RemainAfterExit=yes ExecStart=true
 unit pg@.service '[Unit]' PartOf=pg.service '[Service]' 'ExecStart=sleep infinity'
@@ -27,8 +18,8 @@ choose() {
         ln -s $WORK/units/pg@.service pg.service.wants/pg@$2.service; systemctl daemon-reload"
 }
 for n in 1 2; do
-    on $n "useradd --uid 3456 keeper; install -d -o keeper -m 750 /var/lib/rows; mkdir /var/lib/{late,www}
-        for name in rows late www; do echo \${name}$n >/var/lib/\$name/table; done"
+    on $n "useradd --uid 3456 keeper; install -d -o keeper -m 750 /var/lib/rows; mkdir -p /mnt/disk/late /var/lib/www
+        for path in /var/lib/rows /mnt/disk/late /var/lib/www; do echo \${path##*/}$n >\$path/table; done"
     start_manager $n
     choose $n 13
 done
@@ -100,16 +91,16 @@ within_machine 2 "quorumfs service add site rows pg --replace; systemctl start c
 lists "host1: running; it has unit cache.service"
 
 say "data that shows only after the start keeps the service from every machine"
-expect 2 'keep data in /var/lib/late' within_machine 1 "quorumfs service add late late"
+expect 2 'keep data in /mnt/disk/late' within_machine 1 "quorumfs service add late late"
 options=$(advised)
 is_stopped 1 late
-for n in 1 2; do expect 2 'keep data in /var/lib/late' within_machine $n "quorumfs service add late late"; done
-expect 1 "host1 lacks outside /var/lib/late" q service start late
+for n in 1 2; do expect 2 'keep data in /mnt/disk/late' within_machine $n "quorumfs service add late late"; done
+expect 1 "host1 lacks outside /mnt/disk/late" q service start late
 q service stop late
 expect 0 "^late runs on host1$" within_machine 1 "quorumfs service add late late $options"
 within_machine 2 "quorumfs service add late"
 q service move late
-expect 0 '^late1$' within_machine 2 "cat /var/lib/late/table"
+expect 0 '^late1$' within_machine 2 "cat /mnt/disk/late/table"
 
 say "the directory of a dynamic user moves behind its link"
 within_machine 1 "install -dm 700 /var/lib/private; mkdir /var/lib/private/dynamic; echo kept >/var/lib/private/dynamic/file

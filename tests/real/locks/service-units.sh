@@ -3,18 +3,8 @@
 # The units of a service behave as they did before `service add`. Jobs wait for their timers, a worker that ends by design
 # moves nothing, and a machine that waits or is frozen starts none of them. The scripts of packages succeed there.
 # shellcheck disable=SC2016 # The scripts for `on` are expanded on the machines.
-# shellcheck source=tests/real/lib/managers.sh
-. "$TOP/tests/real/lib/managers.sh"
-# shellcheck source=tests/real/lib/remedy.sh
-. "$TOP/tests/real/lib/remedy.sh"
-power_on_with_package
-form_cluster >/dev/null 2>&1
-C=/etc/quorumfs
-q() { on 3 "quorumfs $(printf '%q ' "$@")"; }
-lists() { q service list | tr -d '\n' | grep -E "$1"; }
-install_units "$TOP/packaging"
-# unit NAME LINE...
-unit() { printf '%s\n' "${@:2}" >"units/$1"; }
+# shellcheck source=tests/real/lib/services.sh
+. "$TOP/tests/real/lib/services.sh"
 # Each unit notes its starts.
 note() { echo "ExecStart=sh -c 'echo %H >>$WORK/runs/%n; $1'"; }
 runs() { xargs <"runs/$1.service"; }

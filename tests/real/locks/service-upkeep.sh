@@ -3,19 +3,11 @@
 # A service's address harms no network. The service leaves a machine whose link is dead, whose check fails or that is
 # drained, and health says so if it has nowhere to go.
 # shellcheck disable=SC2016 # The scripts for `on` are expanded on the machines.
-# shellcheck source=tests/real/lib/managers.sh
-. "$TOP/tests/real/lib/managers.sh"
-# shellcheck source=tests/real/lib/remedy.sh
-. "$TOP/tests/real/lib/remedy.sh"
-power_on_with_package
-form_cluster >/dev/null 2>&1
-C=/etc/quorumfs
-q() { on 3 "quorumfs $(printf '%q ' "$@")"; }
-lists() { q service list | tr -d '\n' | grep -E "$1"; }
-install_units "$TOP/packaging"
-printf '%s\n' '[Service]' "ExecStart=sh -c 'echo %H >>$WORK/starts; trap \"[ -e /run/hung ] || exit\" TERM; while :; do sleep 0.2; done'" \
-    KillMode=mixed TimeoutStopSec=infinity >units/web.service
-printf '%s\n' '[Service]' 'ExecStart=sleep infinity' >units/other.service
+# shellcheck source=tests/real/lib/services.sh
+. "$TOP/tests/real/lib/services.sh"
+unit web.service '[Service]' "ExecStart=sh -c 'echo %H >>$WORK/starts; trap \"[ -e /run/hung ] || exit\" TERM; while :; do sleep 0.2; done'" \
+    KillMode=mixed TimeoutStopSec=infinity
+unit other.service '[Service]' 'ExecStart=sleep infinity'
 ip link add office up type bridge
 ip address add 10.88.0.100/24 dev office
 for n in 1 2; do

@@ -11,8 +11,10 @@
 #include <unistd.h>
 
 #include <cmocka.h>
+#undef fail /* admin/client/cluster.h has a function of that name. */
 
 #include "admin/service/groups.h"
+#include "admin/service/outside.h"
 #include "admin/service/settings.h"
 #include "base/format.h"
 #include "base/scoped.h"
@@ -53,6 +55,42 @@ static void test_jobs_wait_for_their_triggers(void **state)
     expect_roles(units_of("a.socket a.service", 1, "Triggers=a.service\n\nId=\n", ""), "st");
     expect_roles(units_of("a.socket a.service", 2, "Triggers=a.service\n\nId=\n", ""), "ss");
     expect_roles(units_of("a.socket a@1.service", 1, "Triggers=a@1.service\nAccept=yes\n\nId=\n", ""), "sc");
+}
+
+/* The service has the mount points /var/lib/db and /opt/shop/data. An empty `expected` means that all is settled. */
+static void expect_outside(const char *shown, const char *expected)
+{
+    struct service_plan p = {.request = &(struct service_request){.name = "no-such-service"},
+                             .units = units_of("no-such.service", 1, shown, "")};
+    for (unsigned i = 0; i < SERVICE_VARIABLES; i++) settings_set(&p.settings, i, "");
+    settings_set(&p.settings, SERVICE_MOUNTPOINTS, "/var/lib/db:/opt/shop/data");
+    settings_set(&p.settings, SERVICE_LOCAL, "/srv/scratch");
+    p.resolved = settings_points(&p.settings);
+    SCOPED_TEXT found = outside_find(&p, OUTSIDE_NAMED);
+    assert_string_equal(found ? found : "", expected);
+    plan_free(&p);
+}
+
+static void test_data_is_found_wherever_a_unit_names_it(void **state)
+{
+    expect_outside("ReadWritePaths=-/var/lib/rows/1\n", "/var/lib/rows");
+    expect_outside("ReadWritePaths=/var/www/html/uploads\n", "/var/www");
+    expect_outside("ReadWritePaths=/var/spool/jobs/new\n", "/var/spool/jobs");
+    expect_outside("ReadWritePaths=\"/srv/my files/a\"\n", "/srv/my files");
+    expect_outside("ReadWritePaths=/opt/shop/uploads/a\n", "/opt/shop/uploads");
+    expect_outside("ReadWritePaths=/opt/shop\n", "/opt/shop");
+    expect_outside("ReadWritePaths=/var/logbook /srv/scratch2\n", "/var/logbook");
+    expect_outside("BindPaths=/no-such-disk/rows:/data:rbind\n", "/no-such-disk/rows");
+    expect_outside("RequiresMountsFor=/home/no-such-user/app/db\n", "/home/no-such-user/app");
+    expect_outside("RequiresMountsFor=/usr/local/pgsql/data\n", "/usr/local/pgsql");
+    expect_outside("ExecStart={ path=/bin/true ; argv[]=/bin/true --data=/usr/local ; }\n", "/usr/local");
+}
+
+static void test_what_each_machine_has_is_no_data(void **state)
+{
+    expect_outside("ReadWritePaths=-/var/lib/db -/var/log/db -/var/run/db -/etc/db /var/cache/db /srv/scratch/a\n", "");
+    expect_outside("RequiresMountsFor=/ /root /var/tmp /opt/shop /var/lib/db/15 /var/lib/systemd/timers\n", "");
+    expect_outside("ExecStart={ path=/bin/sh ; argv[]=/bin/sh /srv/no-such-script /etc -C /usr/share ; }\n", "");
 }
 
 static void test_description_gives_another_machine_the_same_settings(void **state)
@@ -147,6 +185,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_parts_are_started_only_if_something_pulls_them_in),
         cmocka_unit_test(test_jobs_wait_for_their_triggers),
+        cmocka_unit_test(test_data_is_found_wherever_a_unit_names_it),
+        cmocka_unit_test(test_what_each_machine_has_is_no_data),
         cmocka_unit_test(test_description_gives_another_machine_the_same_settings),
         cmocka_unit_test(test_freezing_releases_a_manager_that_starts_a_command),
     };

@@ -1,6 +1,7 @@
 test('daemon-claims', executable('test_daemon_claims', 'test_daemon_claims.c', dependencies: [daemon_dep, cmocka]), suite: 'unit')
 test('daemon-csi', executable('test_daemon_csi', 'test_daemon_csi.c', dependencies: [daemon_dep, cmocka]), suite: 'unit')
 test('daemon-pod', executable('test_daemon_pod', 'test_daemon_pod.c', dependencies: [daemon_dep, cmocka]), suite: 'unit')
+test('daemon-writes', executable('test_daemon_writes', 'test_daemon_writes.c', dependencies: [daemon_dep, cmocka]), suite: 'unit')
 
 # The test runs the driver on the virtual clock and network of tests/unit/kv.
 driver_wrapped = []
