@@ -19,9 +19,13 @@ struct service_args {
     bool force, json, cleans_up, covers, binds, undoes;
 };
 
-static const char *take_address(void *addresses, const char *value)
+static const char *take_address(void *request, const char *value)
 {
-    const bool is_valid = value[0] && moving_addresses_parse(addresses, value);
+    struct service_request *r = request;
+    const bool is_none = strcmp(value, "none") == 0;
+    const bool is_valid = is_none || (value[0] && moving_addresses_parse(&r->addresses, value));
+    r->drops_addresses |= is_none;
+    if (r->drops_addresses && r->addresses.n) return "either addresses or 'none'";
     return is_valid ? NULL : "one of at most 8 addresses of hosts, such as 192.0.2.50/24 or 2001:db8::50/64";
 }
 
@@ -42,8 +46,8 @@ static const struct option_row options[] = {
     {"--volume PATH", OPTION_PATH, FIELD(tie.volume), "the volume in the cluster (default: /NAME)", .verbs = "add"},
     {"-o, --options OPTIONS", OPTION_TEXT, FIELD(tie.options), "mount options, such as writeback", .verbs = "add",
      .once = true},
-    {"--address CIDR", OPTION_CALL, FIELD(tie.addresses),
-     "an IP address that moves with the service; it can be repeated", .call = take_address, .verbs = "add"},
+    {"--address CIDR", OPTION_CALL, FIELD(tie),
+     "an IP address that moves with the service, or none; it can be repeated", .call = take_address, .verbs = "add"},
     {"--check COMMAND", OPTION_TEXT, FIELD(tie.check),
      "move the service if this shell command fails three times in a row", .verbs = "add", .once = true},
     {"--replace", OPTION_ON, FIELD(tie.replaces), "describe the service as this command and this machine have it",

@@ -46,13 +46,15 @@ A service is a set of systemd units that run on whichever machine has their volu
 
 *--address* _CIDR_
 	An IPv4 or IPv6 address that moves with the service, such as 192.0.2.50/24. It can be given up to eight times.
+	The word *none* removes all addresses.
 
 *--check* _COMMAND_
 	A shell command that fails if the service hangs. The service moves after three failures in a row. The option applies
 	only to this machine, and an empty command removes the check.
 
 *--replace*
-	Write the description anew from this machine. The units and mount points that you give replace the former ones.
+	Write the description anew from this machine. The units and mount points that you give replace the former ones. Of
+	several mount points, two must remain.
 
 *service remove* _NAME_
 	Undo *add* on this machine. If the service runs here, it moves away. The volume stays, and the units stay disabled.

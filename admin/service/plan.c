@@ -1,6 +1,7 @@
 /* plan.c - see plan.h. */
 #include "admin/service/plan.h"
 
+#include <grp.h>
 #include <pwd.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -282,6 +283,10 @@ static int check_layout(struct service_plan *p)
     const char *name = p->request->name;
     SCOPED_UNITS stored = settings_lines(p->wanted.settings, "mountpoint");
     if (p->points.n > 1 && p->orders->lacks_details) return orders_fail(p->orders, -EOPNOTSUPP, name);
+    if (stored.n > 1 && p->points.n == 1)
+        return fail(EXIT_FAILED,
+                    "the service %s has several mount points, and must keep two; give %s to --mountpoint too", name,
+                    stored.v[unit_list_has(&p->points, stored.v[0])]);
     const bool drops = !has_all(&p->points, &stored),
                grows = p->points.n > 1 && stored.n && !has_all(&stored, &p->points);
     for (size_t i = 0; drops && (!p->request->replaces || (grows && stored.n == 1)) && i < stored.n; i++)
@@ -305,10 +310,13 @@ static void add_owner(struct unit_list *owners, int directory, const char *path)
         return;
     const struct passwd *user = st.st_uid ? getpwuid(st.st_uid) : NULL;
     if (user) unit_list_add(owners, user->pw_name);
+    const struct group *group = st.st_gid && !(user && user->pw_gid == st.st_gid) ? getgrgid(st.st_gid) : NULL;
+    SCOPED_TEXT name = group ? str_printf("@%s", group->gr_name) : NULL;
+    if (name) unit_list_add(owners, name);
 }
 
-/* With another id on the next machine, the files of one user would belong to another. DynamicUser= chooses a new id at
- * each start, and systemd then changes the files. */
+/* With another id on the next machine, the files of one user or group would belong to another. DynamicUser= chooses a
+ * new id at each start, and systemd then changes the files. */
 static void choose_owners(struct service_plan *p)
 {
     SCOPED_UNITS owners = settings_list(&p->settings, SERVICE_OWNERS);
@@ -357,7 +365,7 @@ static void choose_options(struct service_plan *p)
     const struct service_request *r = p->request;
     SCOPED_UNITS addresses = {0};
     for (unsigned i = 0; i < r->addresses.n; i++) unit_list_add(&addresses, r->addresses.v[i].text);
-    if (addresses.n) settings_set_list(&p->settings, SERVICE_ADDRESSES, &addresses);
+    if (addresses.n || r->drops_addresses) settings_set_list(&p->settings, SERVICE_ADDRESSES, &addresses);
     if (r->cluster)
         settings_set(&p->settings, SERVICE_CLUSTER, p->orders->cluster.dir[0] ? p->orders->cluster.dir : r->cluster);
     if (r->options) settings_set(&p->settings, SERVICE_OPTIONS, r->options);
@@ -395,10 +403,11 @@ static int compare(struct service_plan *p)
     kv_service_compare((struct kv_service_description){own.settings, wanted.parts}, own, &difference);
     if (!kv_service_lacking(wanted.parts, own.parts).n && (!difference.n || has_new_units || p->stored.n))
         return EXIT_OK;
-    return fail(EXIT_FAILED,
-                "this machine differs from the service %s, because it %s; set its units and users up as on the other "
-                "machines, or add --replace if those are out of date",
-                p->request->name, (const char *)difference.p);
+    return fail(
+        EXIT_FAILED,
+        "this machine differs from the service %s, because it %s; set its units, users and groups up as on the other "
+        "machines, or add --replace if those are out of date",
+        p->request->name, (const char *)difference.p);
 }
 
 int plan_make(struct service_plan *p)

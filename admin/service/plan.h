@@ -11,7 +11,7 @@ struct service_request {
     const char *name, *cluster, *volume, *options, *check;
     struct unit_list units, points, locals;
     struct moving_addresses addresses;
-    bool replaces;
+    bool replaces, drops_addresses;
     uint64_t timeout_ms, wait_ms;
 };
 

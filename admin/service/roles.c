@@ -12,7 +12,8 @@
 #include "util/listing.h"
 
 #define PROPERTIES                                                                                                     \
-    "ConsistsOf,BoundBy,Triggers,Wants,Requires,BindsTo,PartOf,Accept,User,DynamicUser,StateDirectory,Type,Restart,"   \
+    "ConsistsOf,BoundBy,Triggers,Wants,Requires,BindsTo,PartOf,Accept,User,Group,DynamicUser,StateDirectory,Type,"     \
+    "Restart,"                                                                                                         \
     "RemainAfterExit,RuntimeMaxUSec,RequiresMountsFor,ReadWritePaths,BindPaths,ExecStart,FragmentPath"
 
 enum { DIRECTORY_MODE = 0755, FILE_MODE = 0644 };

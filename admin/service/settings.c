@@ -1,6 +1,7 @@
 /* settings.c - see settings.h. */
 #include "admin/service/settings.h"
 
+#include <grp.h>
 #include <inttypes.h>
 #include <pwd.h>
 
@@ -105,11 +106,24 @@ static void add_line(struct unit_list *lines, const char *key, const char *value
     unit_list_add(lines, line);
 }
 
+static bool is_name(const char *text) { return text[strspn(text, "0123456789")]; }
+
+static void add_group(struct unit_list *lines, const char *name)
+{
+    const struct group *group = getgrnam(name);
+    SCOPED_TEXT value = group ? str_printf("%s %u", name, group->gr_gid) : str_printf("%s without an id", name);
+    if (is_name(name)) add_line(lines, "group", value);
+}
+
+/* New files get the user's own group. */
 static void add_user(struct unit_list *lines, const char *name)
 {
     const struct passwd *user = getpwnam(name);
     SCOPED_TEXT value = user ? str_printf("%s %u", name, user->pw_uid) : str_printf("%s without an id", name);
-    if (name[strspn(name, "0123456789")]) add_line(lines, "user", value);
+    if (is_name(name)) add_line(lines, "user", value);
+    const struct group *group = user ? getgrgid(user->pw_gid) : NULL;
+    SCOPED_TEXT group_name = str_printf("%s", group ? group->gr_name : "");
+    add_group(lines, group_name);
 }
 
 static int compare_lines(const void *a, const void *b) { return strcmp(*(char *const *)a, *(char *const *)b); }
@@ -135,14 +149,21 @@ struct kv_service_description settings_describe(const struct service_settings *s
         for (size_t i = 0; i < items.n; i++) add_line(&settings, variables[v].key, items.v[i]);
     }
     for (size_t i = 0; i < points.n; i++) add_line(&settings, "mountpoint", points.v[i]);
-    for (size_t i = 0; i < owners.n; i++) add_user(&parts, owners.v[i]);
+    for (size_t i = 0; i < owners.n; i++) {
+        if (owners.v[i][0] == '@')
+            add_group(&parts, owners.v[i] + 1);
+        else
+            add_user(&parts, owners.v[i]);
+    }
     for (size_t i = 0; i < u->all.n; i++) {
         if (u->roles[i] < UNIT_TRIGGERED) continue;
         if (u->roles[i] == UNIT_TRIGGERED)
             add_line(&parts, "triggered", u->all.v[i]);
         else
             add_line(i < u->tied ? &settings : &parts, i < u->tied ? "unit" : "part", u->all.v[i]);
-        if (!units_have(u->shown, i, "DynamicUser", "yes")) add_user(&parts, units_value(u->shown, i, "User").text);
+        if (units_have(u->shown, i, "DynamicUser", "yes")) continue;
+        add_user(&parts, units_value(u->shown, i, "User").text);
+        add_group(&parts, units_value(u->shown, i, "Group").text);
     }
     buf_clear(text);
     put_lines(text, &settings);

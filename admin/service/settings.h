@@ -6,7 +6,7 @@
  *   options LIST     owner USER     local DIR           outside DIR
  *
  * No machine has the last one, so it keeps the service from all of them until `service add` has dealt with that
- * directory. The parts have the lines "part UNIT", "triggered UNIT" and "user USER ID". */
+ * directory. The parts have the lines "part UNIT", "triggered UNIT", "user USER ID" and "group GROUP ID". */
 #ifndef QFS_ADMIN_SERVICE_SETTINGS_H
 #define QFS_ADMIN_SERVICE_SETTINGS_H
 
@@ -22,7 +22,7 @@ enum service_variable {
     SERVICE_ADDRESSES,
     SERVICE_CHECK,
     SERVICE_LOCAL,  /* the directories of --local, separated by colons */
-    SERVICE_OWNERS, /* users whose ids must agree, separated by colons */
+    SERVICE_OWNERS, /* users and @groups whose ids must agree, separated by colons */
     SERVICE_STARTS, /* for roles_assign() */
     SERVICE_VARIABLES
 };

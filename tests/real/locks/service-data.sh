@@ -18,7 +18,8 @@ choose() {
         ln -s $WORK/units/pg@.service pg.service.wants/pg@$2.service; systemctl daemon-reload"
 }
 for n in 1 2; do
-    on $n "useradd --uid 3456 keeper; install -d -o keeper -m 750 /var/lib/rows; mkdir -p /mnt/disk/late /var/lib/www
+    on $n "useradd --uid 3456 --user-group keeper; groupadd --gid 3500 readers
+        install -d -o keeper -g readers -m 750 /var/lib/rows; mkdir -p /mnt/disk/late /var/lib/www
         for path in /var/lib/rows /mnt/disk/late /var/lib/www; do echo \${path##*/}$n >\$path/table; done"
     start_manager $n
     choose $n 13
@@ -34,12 +35,16 @@ expect 2 'add needs a UNIT' within_machine 1 "quorumfs service add site"
 within_machine 1 "systemctl is-active rows"
 expect 0 "^site runs on host1$" within_machine 1 "$ADD --local /var/lib/cache"
 
-say "a further machine needs only the name, and the same users"
+say "a further machine needs only the name, and the same users and groups"
 expect 1 "because it lacks address 10.77.0.50/24, and has address 10.77.0.51/24" \
     within_machine 2 "quorumfs service add site --address 10.77.0.51/24"
 on 2 "usermod --uid 3457 keeper"
 expect 1 "lacks user keeper 3456, and has user keeper 3457" within_machine 2 "quorumfs service add site"
-on 2 "usermod --uid 3456 keeper"
+on 2 "usermod --uid 3456 keeper; groupmod --gid 3457 keeper"
+expect 1 "lacks group keeper 3456, and has group keeper 3457" within_machine 2 "quorumfs service add site"
+on 2 "groupmod --gid 3456 keeper; groupmod --gid 3501 readers"
+expect 1 "lacks group readers 3500, and has group readers 3501" within_machine 2 "quorumfs service add site"
+on 2 "groupmod --gid 3500 readers"
 expect 0 "^mountpoint /var/lib/rows$" within_machine 2 "quorumfs service add site"
 expect 0 '^true$' on 3 "quorumfs service list --json | jq '.[0].description | index(\"part pg@13.service\") != null'"
 within_machine 1 "echo order >>/var/lib/rows/table"
@@ -89,6 +94,11 @@ until_ok 60 lists "running on host1"
 say "--replace drops a unit"
 within_machine 2 "quorumfs service add site rows pg --replace; systemctl start cache; systemctl is-active cache"
 lists "host1: running; it has unit cache.service"
+expect 1 "must keep two; give /var/lib/www to" within_machine 2 "quorumfs service add site --mountpoint /var/lib/rows --replace"
+
+say "--address none drops the address"
+within_machine 2 "quorumfs service add site --address none"
+refute lists "Description.* address "
 
 say "data that shows only after the start keeps the service from every machine"
 expect 2 'keep data in /mnt/disk/late' within_machine 1 "quorumfs service add late late"

@@ -108,7 +108,7 @@ static void test_description_gives_another_machine_the_same_settings(void **stat
     const struct kv_service_description wanted = settings_describe(&first, &u, &text);
     assert_string_equal(text.p,
                         "address 192.0.2.5/24\naddress fd00::5/64\nmountpoint /srv/my files\nmountpoint /var/www\n"
-                        "unit db.timer\nvolume /a b\n\ntriggered db.service\nuser root 0\n");
+                        "unit db.timer\nvolume /a b\n\ngroup root 0\ntriggered db.service\nuser root 0\n");
     kv_service_compare(wanted, settings_describe(&second, &u, &other), &difference);
     assert_string_equal(difference.p, "lacks address 192.0.2.5/24, and has mountpoint /srv/db");
     settings_apply(&second, wanted);
