@@ -1,4 +1,7 @@
-/* bare_point.c - see bare_point.h. */
+/* bare_point.c - see bare_point.h.
+ *
+ * A *seal* is the directory's immutable flag. A *block* is an empty file in the place of an entry, and a *plug* one in
+ * the place of the point. A *cover* is an empty filesystem. */
 #include "util/bare_point.h"
 
 #include <errno.h>
@@ -44,50 +47,35 @@ static int open_local(const char *point)
     return fd;
 }
 
-int bare_point_seal(const char *point, bool on)
+/* Returns 1 if it has changed the flag. A directory on a read-only mount counts as sealed. */
+static int set_seal(int directory, bool on)
 {
     int flags = 0;
     struct statvfs filesystem;
-    const int fd = open_local(point);
-    if (fd < 0) return fd;
-    int err = ioctl(fd, FS_IOC_GETFLAGS, &flags) ? -errno : 0;
+    int err = ioctl(directory, FS_IOC_GETFLAGS, &flags) ? -errno : 0;
     int wanted = on ? flags | FS_IMMUTABLE_FL : flags & ~FS_IMMUTABLE_FL;
-    if (!err && wanted != flags) err = ioctl(fd, FS_IOC_SETFLAGS, &wanted) ? -errno : on ? file_sync(fd) : 0;
-    if (err && on && fstatvfs(fd, &filesystem) == 0 && (filesystem.f_flag & ST_RDONLY)) err = 0;
-    close(fd);
-    return err;
+    if (!err && wanted != flags)
+        err = ioctl(directory, FS_IOC_SETFLAGS, &wanted) ? -errno : on ? file_sync(directory) : 0;
+    if (err && on && fstatvfs(directory, &filesystem) == 0 && (filesystem.f_flag & ST_RDONLY)) return 0;
+    return err ? err : wanted != flags;
 }
 
-static bool is_sealed(const char *point)
+static int seal(const char *point, bool on)
 {
-    int flags = 0;
-    const int fd = open_local(point);
-    if (fd < 0) return false;
-    const bool found = ioctl(fd, FS_IOC_GETFLAGS, &flags) == 0 && (flags & FS_IMMUTABLE_FL);
-    close(fd);
-    return found;
+    const int fd = open_local(point), result = fd < 0 ? fd : set_seal(fd, on);
+    if (fd >= 0) close(fd);
+    return result;
 }
 
 /* A block has no permissions, which tells it from a user's empty file. */
 static bool is_block(const struct stat *st) { return st->st_mode == S_IFREG && st->st_size == 0; }
 
-int bare_point_try_seal(const char *point)
-{
-    if (is_sealed(point)) return 0;
-    const int err = bare_point_seal(point, true);
-    bare_point_seal(point, false);
-    return err;
-}
-
-int bare_point_block(const char *point, const char *entry)
+static int block(int directory, const char *entry)
 {
     struct stat st;
-    const int fd = open_local(point);
-    if (fd < 0) return fd;
-    int err = mknodat(fd, entry, S_IFREG, 0) ? -errno : file_sync(fd);
-    if (err == -EEXIST && fstatat(fd, entry, &st, AT_SYMLINK_NOFOLLOW) == 0 && is_block(&st)) err = 0;
-    close(fd);
-    return err;
+    if (mknodat(directory, entry, S_IFREG, 0) == 0) return file_sync(directory);
+    if (errno != EEXIST) return -errno;
+    return fstatat(directory, entry, &st, AT_SYMLINK_NOFOLLOW) == 0 && is_block(&st) ? 0 : -EEXIST;
 }
 
 bool bare_point_has_files(const char *point)
@@ -102,37 +90,49 @@ bool bare_point_has_files(const char *point)
     return found;
 }
 
-int bare_point_set_aside(const char *point, const char *entry, char renamed[NAME_MAX + 1])
+static int set_aside(int directory, const char *entry, char renamed[NAME_MAX + 1])
+{
+    int err = -EEXIST;
+    for (int n = snprintf(renamed, NAME_MAX + 1, "%s", entry); err == -EEXIST;) {
+        if (n <= NAME_MAX) n += snprintf(renamed + n, (size_t)(NAME_MAX + 1 - n), "+local");
+        err = n > NAME_MAX                                                        ? -ENAMETOOLONG
+              : renameat2(directory, entry, directory, renamed, RENAME_NOREPLACE) ? -errno
+                                                                                  : 0;
+    }
+    if (err) renamed[0] = '\0';
+    return err == -EROFS || err == -ENOENT ? 0 : err;
+}
+
+int bare_point_guard_entry(const char *point, const char *entry, char renamed[NAME_MAX + 1])
 {
     const int fd = open_local(point);
+    int err = 0;
+    renamed[0] = '\0';
     if (fd < 0) return fd;
-    int err = faccessat(fd, entry, F_OK, AT_SYMLINK_NOFOLLOW) == 0 ? -EEXIST : -errno;
-    if (err == -EEXIST) {
-        bare_point_seal(point, false);
-        for (int n = snprintf(renamed, NAME_MAX + 1, "%s", entry); err == -EEXIST;) {
-            n += snprintf(renamed + n, (size_t)(NAME_MAX + 1 - n), "+local");
-            err = n > NAME_MAX ? -ENAMETOOLONG : renameat2(fd, entry, fd, renamed, RENAME_NOREPLACE) ? -errno : 0;
-        }
-        bare_point_seal(point, true);
+    if (set_seal(fd, true) < 0) {
+        err = block(fd, entry);
+        if (err == -EEXIST && !(err = set_aside(fd, entry, renamed))) err = block(fd, entry);
+    } else if (faccessat(fd, entry, F_OK, AT_SYMLINK_NOFOLLOW) == 0 || errno != ENOENT) {
+        set_seal(fd, false);
+        err = set_aside(fd, entry, renamed);
+        set_seal(fd, true);
     }
     close(fd);
     return err;
 }
 
-void bare_point_plug(const char *point)
+static int plug(const char *point)
 {
-    if (bare_point_top(point) != TOP_OTHER || !is_sealed(point) || bare_point_seal(point, false)) return;
-    if (rmdir(point) == 0)
-        mknod(point, S_IFREG | 0600, 0);
-    else
-        bare_point_seal(point, true);
+    if (bare_point_top(point) != TOP_OTHER || seal(point, false) <= 0) return 0;
+    if (rmdir(point) != 0) return seal(point, true);
+    return mknod(point, S_IFREG | 0600, 0) == 0 ? 0 : -errno;
 }
 
-void bare_point_unplug(const char *point)
+static int unplug(const char *point)
 {
     struct stat st;
-    if (bare_point_top(point) != TOP_OTHER || lstat(point, &st) != 0 || !S_ISREG(st.st_mode) || st.st_size) return;
-    if (unlink(point) == 0 && mkdir(point, 0755) == 0) bare_point_seal(point, true);
+    if (bare_point_top(point) != TOP_OTHER || lstat(point, &st) != 0 || !S_ISREG(st.st_mode) || st.st_size) return 0;
+    return unlink(point) == 0 && mkdir(point, 0755) == 0 ? seal(point, true) : -errno;
 }
 
 enum bare_point_top bare_point_top(const char *point)
@@ -149,42 +149,51 @@ enum bare_point_top bare_point_top(const char *point)
     return top;
 }
 
-/* The cover has no inode to spare. Unlike a read-only one, it lets a package's script set its owner and mode. */
-int bare_point_cover(const char *point)
+/* The cover has no inode to spare. Unlike a read-only one, it lets a package's script set its owner and mode. The
+ * scripts of MariaDB also demand free space, and replace each empty file debian-VERSION.flag, so it has those files. */
+static int cover(const char *point)
 {
+    const unsigned long flags = MS_NOSUID | MS_NODEV | MS_NOEXEC;
+    const enum bare_point_top top = bare_point_top(point);
     struct stat st;
-    if (bare_point_top(point) != TOP_OTHER) return 0;
+    if (top == TOP_QUORUMFS) return 0;
     if (lstat(point, &st) != 0) return -errno;
     if (!S_ISDIR(st.st_mode)) return -ENOTDIR;
-    char *options =
-        str_printf("nr_inodes=1,size=4k,mode=%o,uid=%u,gid=%u", st.st_mode & ALLPERMS, st.st_uid, st.st_gid);
-    const int err = mount(COVER_SOURCE, point, "tmpfs", MS_NOSUID | MS_NODEV | MS_NOEXEC, options) == 0 ? 0 : -errno;
-    free(options);
-    return err;
-}
-
-/* The scripts of MariaDB demand free space, and replace an empty file debian-VERSION.flag. The cover therefore has an
- * inode for each such file that it hides. */
-int bare_point_cover_for_packages(const char *point)
-{
-    const enum bare_point_top top = bare_point_top(point);
-    if (top == TOP_QUORUMFS) return 0;
     const int hidden = top == TOP_COVER ? open_local(point) : open(point, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     LISTING_AT(files, hidden, ".", 0);
     if (hidden >= 0) close(hidden);
-    const int err = bare_point_cover(point);
-    const unsigned long flags = MS_REMOUNT | MS_NOSUID | MS_NODEV | MS_NOEXEC;
-    if (!err) mount(NULL, point, NULL, flags, "size=1g");
-    for (unsigned inodes = 1; !err && listing_next(&files);) {
+    SCOPED_TEXT first = str_printf("nr_inodes=1,mode=%o,uid=%u,gid=%u", st.st_mode & ALLPERMS, st.st_uid, st.st_gid);
+    if (top == TOP_OTHER && mount(COVER_SOURCE, point, "tmpfs", flags, first) != 0) return -errno;
+    mount(NULL, point, NULL, MS_REMOUNT | flags, "size=1g");
+    for (unsigned inodes = 1; listing_next(&files);) {
         if (fnmatch("debian-*.flag", files.name, 0) != 0) continue;
         SCOPED_TEXT options = str_printf("nr_inodes=%u", ++inodes), path = str_printf("%s/%s", point, files.name);
-        mount(NULL, point, NULL, flags, options);
+        mount(NULL, point, NULL, MS_REMOUNT | flags, options);
         mknod(path, S_IFREG, 0);
     }
-    return err;
+    return 0;
 }
 
-void bare_point_uncover(const char *point)
+static int uncover(const char *point)
 {
-    if (bare_point_top(point) == TOP_COVER) umount2(point, MNT_DETACH | UMOUNT_NOFOLLOW);
+    return bare_point_top(point) != TOP_COVER || umount2(point, MNT_DETACH | UMOUNT_NOFOLLOW) == 0 ? 0 : -errno;
+}
+
+int bare_point_guard(const char *point, enum bare_point_need need)
+{
+    const int result = need == BARE_LASTING ? seal(point, true) : need == BARE_HIDING ? cover(point) : plug(point);
+    return result < 0 ? result : 0;
+}
+
+int bare_point_release(const char *point, enum bare_point_need need)
+{
+    const int result = need == BARE_LASTING ? seal(point, false) : need == BARE_HIDING ? uncover(point) : unplug(point);
+    return result < 0 ? result : 0;
+}
+
+int bare_point_try_guard(const char *point)
+{
+    const int result = seal(point, true);
+    if (result) seal(point, false);
+    return result < 0 ? result : 0;
 }

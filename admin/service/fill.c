@@ -329,7 +329,7 @@ int fill_prepare(struct orders *o, struct fill *fill)
 
 static int hide(const char *point, struct local *local)
 {
-    bare_point_uncover(point);
+    bare_point_release(point, BARE_HIDING);
     if (point_create(point)) return EXIT_USAGE;
     local->fd = open(point, O_PATH | O_DIRECTORY | O_CLOEXEC);
     if (local->fd < 0) return fail(EXIT_FAILED, "cannot open %s: %s", point, err_text(-errno));
@@ -356,7 +356,7 @@ int fill_volume(const struct fill *fill)
     else if (!code)
         note_hidden_files(fill, locals);
     for (size_t i = 0; i < hidden; i++) {
-        if (code && !unit_list_has(fill->stored, fill->points->v[i])) bare_point_uncover(points->v[i]);
+        if (code && !unit_list_has(fill->stored, fill->points->v[i])) bare_point_release(points->v[i], BARE_HIDING);
         if (locals[i].fd >= 0) close(locals[i].fd);
         free(locals[i].path);
     }

@@ -52,7 +52,7 @@ int point_cover(const char *point, bool creates)
 {
     if (bare_point_top(point) == TOP_QUORUMFS) return EXIT_OK;
     if (creates && point_create(point)) return EXIT_USAGE;
-    const int err = bare_point_cover_for_packages(point);
+    const int err = bare_point_guard(point, BARE_HIDING);
     if (!err || (err == -ENOENT && !creates)) return EXIT_OK;
     if (err == -ENOTDIR) return fail(EXIT_USAGE, "the mount point %s must be a directory, and no link", point);
     return fail(EXIT_USAGE, "cannot protect the mount point %s: %s", point, err_text(err));

@@ -32,7 +32,7 @@ static void uncover(const struct service_settings *settings, const struct unit_l
 {
     SCOPED_UNITS given = settings_points(settings), points = points_resolve(&given);
     for (size_t i = 0; i < points.n; i++)
-        if (!kept || !unit_list_has(kept, points.v[i])) bare_point_uncover(points.v[i]);
+        if (!kept || !unit_list_has(kept, points.v[i])) bare_point_release(points.v[i], BARE_HIDING);
 }
 
 /* ---- add ---- */

@@ -212,7 +212,7 @@ int down_run(const struct down_args *a)
     if (!code) code = up_stop_mounts(cluster.dir, a->wait_ms, a->force, UP_UNSENT_REMEDY);
     if (!code) {
         code = remove_dead_mount(cluster.dir);
-        bare_point_plug(machine_path(cluster.dir, "mnt").text); /* The volume plugin may have sealed it. */
+        bare_point_guard(machine_path(cluster.dir, "mnt").text, BARE_DELETABLE); /* The volume plugin guards it. */
         if (up_stop_http(cluster.dir)) code = EXIT_FAILED;
         if (stop_nodes(&cluster)) code = EXIT_FAILED;
         if (report_losses(cluster.dir)) code = EXIT_FAILED;

@@ -116,7 +116,8 @@ static int start_node(const struct machine *m, bool restart)
 static int run_mount(const struct machine *m, bool writeback, uint64_t wait_ms)
 {
     int code = files_make_directory(machine_path(m->dir, "log").text, 0755);
-    if (!mount_is_at(machine_path(m->dir, "mnt").text)) bare_point_unplug(machine_path(m->dir, "mnt").text);
+    const struct machine_path usual = machine_path(m->dir, "mnt");
+    if (!mount_is_at(usual.text)) bare_point_release(usual.text, BARE_DELETABLE);
     if (!code && !mount_is_at(host_mount_point(m).text)) code = files_make_directory(host_mount_point(m).text, 0755);
     check(unsetenv(IO_IDENTITY_ENV) == 0); /* The mount finds its own identity in the directory. */
     if (!code)
@@ -145,7 +146,7 @@ static int remove_all(const struct machine *m)
     struct machine_path own = starter_data(m->dir, m->node.id);
     bool linked = lstat(own.text, &st) == 0 && S_ISLNK(st.st_mode);
     bool shared = linked && m->is_copy && strcmp(m->first_dir, m->dir) != 0;
-    bare_point_plug(machine_path(m->dir, "mnt").text);
+    bare_point_guard(machine_path(m->dir, "mnt").text, BARE_DELETABLE);
     int code = shared ? EXIT_OK : stop_node(m);
     return code || !linked ? code : files_remove(own.text);
 }

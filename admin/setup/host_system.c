@@ -264,7 +264,7 @@ static int check_mount(const struct machine *m)
     if (!code && has_entry(text, m->mount))
         code = fail(EXIT_FAILED, FSTAB " already has an entry for %s; choose another --mount", m->mount);
     free(text);
-    const int err = code ? 0 : bare_point_try_seal(m->mount);
+    const int err = code ? 0 : bare_point_try_guard(m->mount);
     if (!err) return code;
     return fail(EXIT_FAILED,
                 "cannot make %s immutable (%s), so programs could write to the local disk while it is not mounted; "
@@ -279,7 +279,7 @@ static int protect(const char *point)
     const int code = files_make_directory(point, 0755);
     if (code) return code;
     char *real = mount_point(point);
-    const int err = real ? bare_point_seal(real, true) : -errno;
+    const int err = real ? bare_point_guard(real, BARE_LASTING) : -errno;
     free(real);
     if (!err) return EXIT_OK;
     chmod(point, 0555);

@@ -68,7 +68,8 @@ static int choose_mount(struct setup *s, struct machine *m)
     struct machine_path wanted = machine_path(m->dir, "mnt");
     if (given) snprintf(wanted.text, sizeof wanted.text, "%s", given);
     int code = check_path(s->request.command, wanted.text);
-    if (!code && !given && !mount_is_at(wanted.text)) bare_point_unplug(wanted.text); /* after `leave` */
+    if (!code && !given && !mount_is_at(wanted.text))
+        bare_point_release(wanted.text, BARE_DELETABLE); /* after `leave` */
     if (!code && !mount_is_at(wanted.text)) code = settings_make_directory(s, wanted.text, 0755);
     char *point = code ? NULL : mount_point(wanted.text);
     if (!point) return code ? code : fail(EXIT_FAILED, "cannot mount at %s: %s", wanted.text, err_text(-errno));

@@ -111,7 +111,7 @@ static int prepare(struct up_args *a, char *dir, int *lock, struct cluster *clus
         char path[4200];
         snprintf(path, sizeof path, "%s/%s", dir, subs[i]);
         if (mount_is_at(path)) continue;
-        bare_point_unplug(path);
+        bare_point_release(path, BARE_DELETABLE);
         code = make_dir(path);
         if (code) return code;
     }

@@ -138,14 +138,15 @@ static bool open_parent(const char *state)
 {
     char path[PATH_MAX];
     pthread_mutex_lock(&parent_mutex);
-    return bare_point_seal(path_of(state, "", "", path), true) == 0 && bare_point_seal(path, false) == 0;
+    return bare_point_guard(path_of(state, "", "", path), BARE_LASTING) == 0 &&
+           bare_point_release(path, BARE_LASTING) == 0;
 }
 
 /* Without a seal, a link takes the place of a missing directory. While it leads nowhere, even `mkdir -p` fails. */
 static int close_parent(const char *state, const char *name)
 {
     char parent[PATH_MAX], link[PATH_MAX], target[PATH_MAX];
-    int err = bare_point_seal(path_of(state, "", "", parent), true);
+    int err = bare_point_guard(path_of(state, "", "", parent), BARE_LASTING);
     if (err) {
         err = symlink(path_of("../" MEMORY, name, "", target), path_of(state, "", name, link)) ? -errno : 0;
         if (!err) err = file_sync_directory(parent);
@@ -231,11 +232,11 @@ static void remove_directory(const struct own_mount *m)
     const char *const own[] = {m->users, m->volume, m->pid, m->idle, m->unseen, m->free};
     for (size_t i = 0; i < sizeof own / sizeof *own; i++) file_remove_tree(own[i]);
     open_parent(m->state);
-    bare_point_seal(m->point, false);
+    bare_point_release(m->point, BARE_LASTING);
     local_path_of(m->state, m->name, local);
     bool has_moved = rmdir(m->point) != 0 && errno == ENOTEMPTY && rename(m->point, local) == 0;
     has_moved |= rmdir(m->directory) != 0 && rename(m->directory, local) == 0;
-    bare_point_seal(m->point, true);
+    bare_point_guard(m->point, BARE_LASTING);
     close_parent(m->state, m->name);
     if (has_moved) log_error(check_local_files(m->state, m->name));
 }
@@ -283,7 +284,7 @@ static void remove_mount(const struct own_mount *m)
     if (device) mount_abort(m->point, device);
     for (unsigned waited_ms = 0; waited_ms < EXIT_MS && pidfile_holder(m->pid); waited_ms += GLANCE_MS)
         pause_ms(GLANCE_MS);
-    bare_point_uncover(m->point);
+    bare_point_release(m->point, BARE_HIDING);
     if (!mount_is_at(m->point)) remove_directory(m);
 }
 
@@ -403,12 +404,12 @@ void own_mounts_start(const char *state)
         if (driver_name_is_valid(entries.name)) guard_path(state, entries.name);
     }
     make_parent(state);
-    bare_point_seal(path_of(state, "", "", path), true);
+    bare_point_guard(path_of(state, "", "", path), BARE_LASTING);
     LISTING(volumes, path);
     while (listing_next(&volumes)) {
         struct own_mount m;
         if (!driver_name_is_valid(volumes.name) || lock_directory(state, volumes.name, LOCK_EX, &m)) continue;
-        if (mount_is_at(m.point)) bare_point_seal(m.point, true);
+        if (mount_is_at(m.point)) bare_point_guard(m.point, BARE_LASTING);
         if (mount_is_at(m.point) && bare_point_has_files(m.point))
             notice("warning: volume %s: its mount hides files on the local disk; they move to %s once its containers "
                    "have stopped",
@@ -438,9 +439,9 @@ static int prepare_point(const struct own_mount *m)
     file_remove_tree(m->users);
     const int err = file_make_directories(m->point, 0700, 0700);
     if (err) return err == -ENOTDIR ? -ENOTEMPTY : err;
-    const int unsealed = m->is_in_memory ? 0 : bare_point_seal(m->point, true);
+    const int unsealed = m->is_in_memory ? 0 : bare_point_guard(m->point, BARE_LASTING);
     if (bare_point_has_files(m->point)) return -ENOTEMPTY;
-    return unsealed ? unsealed : bare_point_cover(m->point);
+    return unsealed ? unsealed : bare_point_guard(m->point, BARE_HIDING);
 }
 
 /* Returns NULL, or an error reply. A dead mount stays until the new one is ready. Its containers keep it, and can only

@@ -43,26 +43,16 @@ static void remember(const struct protocol *p, const char *name, bool exists)
     free(path);
 }
 
-/* A seal does not protect the directories that the mount point already has. */
-static int set_aside(const char *point, const char *entry)
-{
-    char renamed[NAME_MAX + 1];
-    const int err = bare_point_set_aside(point, entry, renamed);
-    if (!err)
-        notice("warning: the local %s/%s is now %s/%s, because it would receive files for volumes while the cluster "
-               "is not mounted",
-               point, entry, point, renamed);
-    return err == -ENOENT || err == -EROFS ? 0 : err;
-}
-
 /* Guards all paths that begin with `entry`, and continue below it. */
 static int guard_below(const char *point, const char *entry)
 {
-    if (bare_point_seal(point, true) == 0) return set_aside(point, entry);
-    int err = bare_point_block(point, entry);
-    if (err != -EEXIST) return err;
-    err = set_aside(point, entry);
-    return err ? err : bare_point_block(point, entry);
+    char renamed[NAME_MAX + 1];
+    const int err = bare_point_guard_entry(point, entry, renamed);
+    if (renamed[0])
+        notice("warning: the local %s/%s is now %s/%s, because it would receive files for volumes while the cluster "
+               "is not mounted",
+               point, entry, point, renamed);
+    return err;
 }
 
 /* `init` and `join` seal their mount point, but the cluster may have been mounted by hand. The paths are that of `name`
@@ -72,10 +62,11 @@ static json_t *guard_host_mount(struct protocol *p, const char *name, const json
     struct mount_entry mount;
     char rest[PATH_MAX];
     if (!mount_table_locate(p->driver.directory, &mount, rest) || (rest[0] && p->has_guarded)) return NULL;
-    int err = rest[0] ? guard_below(mount.point, strsep(&(char *){rest + 1}, "/")) : bare_point_seal(mount.point, true);
-    if (!err && !rest[0] && name) err = set_aside(mount.point, name);
+    int err = rest[0] ? guard_below(mount.point, strsep(&(char *){rest + 1}, "/"))
+                      : bare_point_guard(mount.point, BARE_LASTING);
+    if (!err && !rest[0] && name) err = guard_below(mount.point, name);
     for (size_t i = 0; !err && !rest[0] && i < json_array_size(listed); i++)
-        err = set_aside(mount.point, json_string_value(json_object_get(json_array_get(listed, i), "Name")));
+        err = guard_below(mount.point, json_string_value(json_object_get(json_array_get(listed, i), "Name")));
     if (err)
         return driver_error("cannot keep files for volumes off the local disk at %s (%s); run the plugin as root, and "
                             "mount the cluster on a directory that accepts `chattr +i`",
@@ -194,7 +185,7 @@ static int serve_links(struct protocol *p, const char *path)
     if (!p->links.resolve) {
         p->links = (struct slow_links){finish_mount, p};
         err = file_make_directories(path, 0700, 0700);
-        if (!err) bare_point_seal(path, true);
+        if (!err) bare_point_guard(path, BARE_LASTING);
         if (!err) err = slow_links_mount(&p->links, path);
         if (err) p->links.resolve = NULL;
     }

@@ -15,7 +15,7 @@ test('daemon-driver', executable('test_daemon_driver',
 
 namespaces_wrapped = []
 foreach function : ['attempt_call', 'slow_links_mount', 'subprocess_run', 'mount_device', 'mount_abort', 'mount_ask',
-    'mounts_read', 'mounts_free', 'mount_is_at', 'bare_point_seal', 'bare_point_cover', 'bare_point_block',
+    'mounts_read', 'mounts_free', 'mount_is_at', 'ioctl', 'mknodat',
     'mount_table_locate', 'mount']
   namespaces_wrapped += '-Wl,--wrap=' + function
 endforeach

@@ -8,10 +8,12 @@
 #include <cmocka.h>
 #include <errno.h>
 #include <limits.h>
+#include <linux/fs.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "admin/client/host/mount_table.h"
@@ -21,8 +23,8 @@
 #include "util/mounts.h"
 #include "util/subprocess.h"
 
-#define HOST_POINT "/host"
-#define HOST_PATH  HOST_POINT "/volumes/db"
+#define HOST_POINT ".host" /* in the state directory */
+#define HOST_PATH  "/host/volumes/db"
 
 enum { DEVICE = 70, FORMER_DEVICE, MANY_SWEEPS = 30 };
 /* No process has these ids. The first receives the host's mounts, and the last has kept the copy of an earlier mount.
@@ -37,9 +39,28 @@ static struct {
     int connection;
     unsigned mounts; /* that have been made */
     bool is_silent, is_dead, is_held_elsewhere, lacks_seals, lacks_blocks, is_at_top;
-    char blocked[PATH_MAX]; /* the last path */
     bool sealed_host, sealed_parent, sealed_point;
 } host;
+
+static const char *in_state(const char *rest)
+{
+    static char path[2 * PATH_MAX];
+    snprintf(path, sizeof path, "%s/%s", host.state, rest);
+    return path;
+}
+
+/* Returns the flag that stands in for the immutable one of a directory. */
+static bool *seal_of(int fd)
+{
+    static bool other;
+    const char *const paths[] = {HOST_POINT, ".exclusive", ".exclusive/db/mount"};
+    bool *const seals[] = {&host.sealed_host, &host.sealed_parent, &host.sealed_point};
+    struct stat opened, named;
+    assert_int_equal(fstat(fd, &opened), 0);
+    for (size_t i = 0; i < sizeof paths / sizeof *paths; i++)
+        if (stat(in_state(paths[i]), &named) == 0 && named.st_ino == opened.st_ino) return seals[i];
+    return &other;
+}
 
 /* NOLINTBEGIN(clang-diagnostic-reserved-identifier): the linker requires these names */
 struct attempt __wrap_attempt_call(const struct driver *d, enum driver_verb verb, const json_t *request, uint64_t ms);
@@ -51,9 +72,9 @@ int __wrap_mount_ask(const char *point, unsigned ms);
 struct mounts __wrap_mounts_read(pid_t process);
 void __wrap_mounts_free(struct mounts *mounts);
 bool __wrap_mount_is_at(const char *point);
-int __wrap_bare_point_seal(const char *point, bool on);
-int __wrap_bare_point_cover(const char *point);
-int __wrap_bare_point_block(const char *point, const char *entry);
+int __wrap_ioctl(int fd, unsigned long request, int *flags);
+int __wrap_mknodat(int directory, const char *name, mode_t mode, dev_t device);
+int __real_mknodat(int directory, const char *name, mode_t mode, dev_t device);
 int __wrap_mount(const char *source, const char *point, const char *type, unsigned long flags, const void *options);
 bool __wrap_mount_table_locate(const char *path, struct mount_entry *out, char rest[PATH_MAX]);
 
@@ -82,34 +103,31 @@ dev_t __wrap_mount_device(const char *point) { return strcmp(point, host.point) 
 void __wrap_mount_abort(const char *point, dev_t device) { host.point[0] = '\0'; }
 int __wrap_mount_ask(const char *point, unsigned ms) { return host.is_dead ? -ENOTCONN : 0; }
 bool __wrap_mount_is_at(const char *point) { return __wrap_mount_device(point); }
-int __wrap_bare_point_cover(const char *point) { return 0; }
 
 int __wrap_mount(const char *source, const char *point, const char *type, unsigned long flags, const void *options)
 {
     return 0;
 }
 
-int __wrap_bare_point_block(const char *point, const char *entry)
+int __wrap_mknodat(int directory, const char *name, mode_t mode, dev_t device)
 {
-    snprintf(host.blocked, sizeof host.blocked, "%s/%s", point, entry);
-    return host.lacks_blocks ? -EPERM : 0;
+    errno = EPERM;
+    return host.lacks_blocks ? -1 : __real_mknodat(directory, name, mode, device);
 }
 
-int __wrap_bare_point_seal(const char *point, bool on)
+int __wrap_ioctl(int fd, unsigned long request, int *flags)
 {
-    if (host.lacks_seals) return -ENOTTY;
-    if (strcmp(point, HOST_POINT) == 0)
-        host.sealed_host = on;
-    else if (strstr(point, "/db/mount"))
-        host.sealed_point = on && access(point, F_OK) == 0;
-    else if (strstr(point, "/.exclusive"))
-        host.sealed_parent = on;
+    errno = ENOTTY;
+    if (host.lacks_seals || (request != FS_IOC_GETFLAGS && request != FS_IOC_SETFLAGS)) return -1;
+    if (request == FS_IOC_SETFLAGS) *seal_of(fd) = *flags & FS_IMMUTABLE_FL;
+    *flags = *seal_of(fd) ? FS_IMMUTABLE_FL : 0;
     return 0;
 }
 
 bool __wrap_mount_table_locate(const char *path, struct mount_entry *out, char rest[PATH_MAX])
 {
-    *out = (struct mount_entry){.point = HOST_POINT};
+    *out = (struct mount_entry){0};
+    snprintf(out->point, sizeof out->point, "%s", in_state(HOST_POINT));
     snprintf(rest, PATH_MAX, "%s", host.is_at_top ? "" : "/volumes");
     return true;
 }
@@ -129,6 +147,7 @@ static int set_up(void **state)
     memset(&host, 0, sizeof host);
     snprintf(host.state, sizeof host.state, "%s/plugin-XXXXXX", getenv("TMPDIR") ? getenv("TMPDIR") : "/tmp");
     assert_non_null(mkdtemp(host.state));
+    assert_int_equal(mkdir(in_state(HOST_POINT), 0700), 0);
     host.protocol.state = host.state;
     host.user = "1";
     host.connection = -1;
@@ -195,13 +214,6 @@ static void sweep(unsigned times)
 }
 
 /* Returns a path below the state directory, which lasts until the next call. */
-static const char *in_state(const char *rest)
-{
-    static char path[2 * PATH_MAX];
-    snprintf(path, sizeof path, "%s/%s", host.state, rest);
-    return path;
-}
-
 static void test_every_reported_path_is_sealed(void **state)
 {
     assert_true(replies(SHARING, "/VolumeDriver.Path", "Mountpoint", HOST_PATH));
@@ -213,10 +225,12 @@ static void test_every_reported_path_is_sealed(void **state)
     assert_true(host.sealed_parent);
 }
 
-static void assert_own_path_refuses(void)
+static void assert_refuses(const char *path)
 {
-    assert_int_not_equal(file_make_directories(in_state(".exclusive/db/mount"), 0700, 0700), 0);
+    assert_int_not_equal(file_make_directories(in_state(path), 0700, 0700), 0);
 }
+
+static void assert_own_path_refuses(void) { assert_refuses(".exclusive/db/mount"); }
 
 static void test_a_path_refuses_without_seals(void **state)
 {
@@ -240,13 +254,15 @@ static void test_a_path_refuses_after_a_crash_without_seals(void **state)
 
 static void test_the_other_paths_are_blocked_without_seals(void **state)
 {
+    assert_int_equal(file_make_directories(in_state(HOST_POINT "/volumes/db"), 0700, 0700), 0);
     host.lacks_seals = true;
     assert_true(replies(SHARING, "/VolumeDriver.Path", "Mountpoint", HOST_PATH));
-    assert_string_equal(host.blocked, HOST_POINT "/volumes");
+    assert_refuses(HOST_POINT "/volumes/db");
+    assert_int_equal(access(in_state(HOST_POINT "/volumes+local/db"), F_OK), 0);
     assert_false(replies(SHARING, "/Plugin.Activate", "Err", ""));
     host.is_silent = true;
     assert_true(replies(SHARING, "/VolumeDriver.Mount", "Mountpoint", "/.pending/db:1"));
-    assert_string_equal(host.blocked, in_state(".pending/db:1"));
+    assert_refuses(".pending/db:1/files");
 }
 
 static void test_an_unguarded_path_is_not_reported(void **state)
