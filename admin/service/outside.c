@@ -180,17 +180,12 @@ static char *judge(const struct service_plan *p, const struct unit_list *settled
     return is_written || !has_point(p, real) ? directory_of(p, real) : NULL;
 }
 
-/* RequiresMountsFor includes the working directory. Of a command, only arguments that are directories count. */
+/* RequiresMountsFor includes the working directory. */
 static char *find_named(const struct service_plan *p, const struct unit_list *settled, size_t unit)
 {
     SCOPED_UNITS written = units_words(p->units.shown, unit, "ReadWritePaths BindPaths");
     SCOPED_UNITS used = units_words(p->units.shown, unit, "RequiresMountsFor");
-    SCOPED_UNITS command = units_words(p->units.shown, unit, "ExecStart");
     char *found = NULL;
-    for (size_t i = 0; i < command.n; i++) {
-        const char *value = strrchr(command.v[i], '=') ? strrchr(command.v[i], '=') + 1 : command.v[i];
-        if (value[0] == '/' && access(value, F_OK) == 0 && !is_file(value)) unit_list_add(&used, value);
-    }
     for (size_t i = 0; !found && i < written.n; i++) {
         char *path = written.v[i] + strspn(written.v[i], "-+");
         found = judge(p, settled, strsep(&path, ":"), true);
@@ -198,6 +193,15 @@ static char *find_named(const struct service_plan *p, const struct unit_list *se
     /* A mount unit requires the directories above its own. */
     for (size_t i = 0; !found && i < used.n && !unit_is(p->units.all.v[unit], ".mount"); i++)
         found = judge(p, settled, used.v[i], false);
+    return found;
+}
+
+static char *find_argument(const struct service_plan *p, const struct unit_list *settled)
+{
+    SCOPED_TEXT words = str_printf("%s", p->commands ? p->commands : "");
+    char *found = NULL;
+    for (char *rest = words, *word; !found && (word = strsep(&rest, " \n=\"'"));)
+        if (word[0] == '/' && access(word, F_OK) == 0 && !is_file(word)) found = judge(p, settled, word, false);
     return found;
 }
 
@@ -210,6 +214,7 @@ char *outside_find(const struct service_plan *p, enum outside_evidence evidence)
     if (evidence >= OUTSIDE_USED) note_processes(&files, &workplaces, &settled, &p->units.all);
     for (size_t i = 0; evidence == OUTSIDE_NAMED && !found && i < p->units.all.n; i++)
         found = find_named(p, &settled, i);
+    if (evidence == OUTSIDE_NAMED && !found) found = find_argument(p, &settled);
     for (size_t i = 0; !found && i < workplaces.n; i++) found = judge(p, &settled, workplaces.v[i], false);
     return found || !files.n ? found : directory_of(p, files.v[0]);
 }

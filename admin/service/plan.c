@@ -421,6 +421,7 @@ int plan_make(struct service_plan *p)
     if (!code) code = check_layout(p);
     if (code) return code;
     choose_options(p);
+    p->commands = units_show(&p->units.all, "ExecStart");
     if (p->defines || p->stored.n) choose_owners(p);
     p->own = settings_describe(&p->settings, &p->units, &p->own_text);
     if (slice_starts_with(p->own.settings, slice_str("digest ")))
@@ -435,6 +436,7 @@ void plan_free(struct service_plan *p)
     settings_free(&p->former);
     settings_free(&p->settings);
     roles_free(&p->units);
+    free(p->commands);
     unit_list_free(&p->points);
     unit_list_free(&p->resolved);
     unit_list_free(&p->stored);

@@ -23,6 +23,7 @@ struct service_plan {
     /* plan_make() sets the rest. */
     struct service_settings settings;
     struct service_units units;
+    char *commands;                       /* their ExecStart=, which may have blank lines, or NULL */
     struct unit_list points, resolved;    /* the mount points as they were given, and without links */
     struct unit_list stored;              /* those whose files the volume has, if it gets further ones */
     struct kv_service_description wanted; /* It is empty if the cluster has none, or no machine has been added yet. */

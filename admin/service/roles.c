@@ -14,7 +14,7 @@
 #define PROPERTIES                                                                                                     \
     "ConsistsOf,BoundBy,Triggers,Wants,Requires,BindsTo,PartOf,Accept,User,Group,DynamicUser,StateDirectory,Type,"     \
     "Restart,"                                                                                                         \
-    "RemainAfterExit,RuntimeMaxUSec,RequiresMountsFor,ReadWritePaths,BindPaths,ExecStart,FragmentPath"
+    "RemainAfterExit,RuntimeMaxUSec,RequiresMountsFor,ReadWritePaths,BindPaths,FragmentPath"
 
 enum { DIRECTORY_MODE = 0755, FILE_MODE = 0644 };
 

@@ -65,6 +65,7 @@ static void expect_outside(const char *shown, const char *expected)
     for (unsigned i = 0; i < SERVICE_VARIABLES; i++) settings_set(&p.settings, i, "");
     settings_set(&p.settings, SERVICE_MOUNTPOINTS, "/var/lib/db:/opt/shop/data");
     settings_set(&p.settings, SERVICE_LOCAL, "/srv/scratch");
+    p.commands = strstr(shown, "ExecStart=") ? str_printf("%s", shown) : NULL;
     p.resolved = settings_points(&p.settings);
     SCOPED_TEXT found = outside_find(&p, OUTSIDE_NAMED);
     assert_string_equal(found ? found : "", expected);
