@@ -39,9 +39,8 @@ static int clear_but_mark(const char *directory)
     int err = 0;
     LISTING(files, directory);
     while (!err && listing_next(&files)) {
-        char *path = str_printf("%s/%s", directory, files.name);
+        SCOPED_TEXT path = str_printf("%s/%s", directory, files.name);
         if (strcmp(files.name, SERVICE_FILLING_MARK) != 0) err = file_remove_tree(path);
-        free(path);
     }
     return err ? err : files.err;
 }
@@ -211,8 +210,8 @@ static pid_t start_janitor(const char *directory, const char *pidfile)
 /* An exclusive mount lets only one of several machines copy. A command that was killed may have left its own. */
 static int copy_through_mount(const struct fill *fill, const struct local *locals)
 {
-    char *directory = str_printf("/run/quorumfs-fill-%" PRIx64, hash64(0, fill->volume, strlen(fill->volume)));
-    char *source = str_printf("%s:%s", fill->cluster, fill->volume), *pidfile = str_printf("%s.pid", directory);
+    SCOPED_TEXT directory = str_printf("/run/quorumfs-fill-%" PRIx64, hash64(0, fill->volume, strlen(fill->volume)));
+    SCOPED_TEXT source = str_printf("%s:%s", fill->cluster, fill->volume), pidfile = str_printf("%s.pid", directory);
     const char *const line[] = {self_path(),           "mount", "--pidfile", pidfile,   "-o",
                                 "exclusive,writeback", "--",    source,      directory, NULL};
     int code = EXIT_FAILED;
@@ -223,9 +222,6 @@ static int copy_through_mount(const struct fill *fill, const struct local *local
     if (janitor > 0 && kill(janitor, SIGKILL) == 0) subprocess_wait(janitor);
     unlink(pidfile);
     rmdir(directory);
-    free(directory);
-    free(source);
-    free(pidfile);
     return code;
 }
 

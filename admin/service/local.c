@@ -9,6 +9,7 @@
 
 #include "admin/client/cluster.h"
 #include "base/format.h"
+#include "base/scoped.h"
 #include "util/listing.h"
 #include "util/mounts.h"
 #include "util/text.h"
@@ -105,9 +106,8 @@ static struct omap *directories_above(const char *point)
     struct omap *above = omap_new();
     struct stat st;
     for (const char *slash = point; slash; slash = strchr(slash + 1, '/')) {
-        char *path = str_printf("%.*s", (int)(slash + 1 - point), point);
+        SCOPED_TEXT path = str_printf("%.*s", (int)(slash + 1 - point), point);
         if (stat(path, &st) == 0) set_number(above, &st, strlen(path));
-        free(path);
     }
     return above;
 }
@@ -122,9 +122,8 @@ static bool sees_tree(const struct omap *inodes, const struct omap *above, int p
     for (const struct mounts_row *row = table.v; !sees && row < table.v + table.n; row++) {
         if (row->read_only || row->is_quorumfs) continue;
         const uint64_t length = number_at(above, root, row->point + 1, &(struct statx){0});
-        char *path = str_printf("%s%s", row->point, length ? point + length - 1 : "");
+        SCOPED_TEXT path = str_printf("%s%s", row->point, length ? point + length - 1 : "");
         sees = gives_access(inodes, root, path + 1);
-        free(path);
     }
     mounts_free(&table);
     close(root);

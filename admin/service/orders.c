@@ -120,7 +120,7 @@ int orders_refuse_outdated(const struct kv_service_machine *m)
 /* Loads the service with that name, or returns -ESRCH. */
 static int find_by_name(struct orders *o, const char *name)
 {
-    struct buf all = {0};
+    SCOPED_BUF all = {0};
     struct kv_service service;
     uint64_t volume = 0;
     int err = fetch_all(o, &all);
@@ -129,7 +129,6 @@ static int find_by_name(struct orders *o, const char *name)
         if (volume) err = -ENOTUNIQ;
         volume = service.volume;
     }
-    buf_free(&all);
     if (!err && volume) err = load(o, (struct kv_op){.code = KV_SERVICE_SHOW, .ino = volume - 1});
     return !err && (!volume || volume != o->service.volume) ? -ESRCH : err;
 }
@@ -199,10 +198,8 @@ int orders_describe(struct orders *o, struct kv_service_description description)
 
 static int fail_with_cause(const struct kv_service *s, const char *result)
 {
-    char *cause = service_explain(s);
-    fail(EXIT_FAILED, "the service %s %s: %s", text_show(s->name).text, result, cause);
-    free(cause);
-    return EXIT_FAILED;
+    SCOPED_TEXT cause = service_explain(s);
+    return fail(EXIT_FAILED, "the service %s %s: %s", text_show(s->name).text, result, cause);
 }
 
 /* ---- list ---- */
@@ -231,7 +228,7 @@ static void print_service(const struct kv_service *s)
 
 int orders_list(struct orders *o, bool json)
 {
-    struct buf all = {0};
+    SCOPED_BUF all = {0};
     struct kv_service service;
     json_t *list = json_array();
     const int err = fetch_all(o, &all);
@@ -242,7 +239,6 @@ int orders_list(struct orders *o, bool json)
     if (!err && !json && !all.n) notice("the cluster has no services; `quorumfs service add` sets one up");
     if (!err && json) put_json(json_incref(list), JSON_INDENT(2) | JSON_PRESERVE_ORDER);
     json_decref(list);
-    buf_free(&all);
     return err ? orders_fail(o, err, "") : EXIT_OK;
 }
 
@@ -336,9 +332,8 @@ int orders_stop(struct orders *o, const char *name)
 
 char *orders_held_here(const char *name)
 {
-    char *path = str_printf("/run/quorumfs-volume/%s/held", name), *held = file_read_text(path);
-    free(path);
-    return held;
+    SCOPED_TEXT path = str_printf("/run/quorumfs-volume/%s/held", name);
+    return file_read_text(path);
 }
 
 /* It prefers one that is present. */

@@ -1,6 +1,7 @@
 /* tie.c - see tie.h. */
 #include "admin/service/tie.h"
 
+#include <libgen.h>
 #include <unistd.h>
 
 #include "admin/monitor/services.h"
@@ -53,13 +54,10 @@ static int stop_contender(const struct service_plan *p)
     return EXIT_OK;
 }
 
-static int make_parent(char *path)
+static int make_parent(const char *path)
 {
-    char *slash = strrchr(path, '/');
-    *slash = '\0';
-    const int err = file_make_directories(path, DIRECTORY_MODE, DIRECTORY_MODE);
-    *slash = '/';
-    return err;
+    SCOPED_TEXT parent = str_printf("%s", path);
+    return file_make_directories(dirname(parent), DIRECTORY_MODE, DIRECTORY_MODE);
 }
 
 /* `systemctl add-wants` refuses a generated unit. */
