@@ -30,6 +30,17 @@ enum { FOUND_MAX = 64 };
 
 /* ---- files ---- */
 
+/* A tmpfs in a usual place of data may be all that a machine without disks has. */
+static bool is_scratch(const struct mounts *mounts, const struct mounts_row *row)
+{
+    SCOPED_UNITS usual = {0};
+    if (strcmp(row->type, "tmpfs") != 0) return false;
+    unit_list_parse(&usual, "/home /opt /srv /usr /var");
+    for (const struct mounts_row *later = row + 1; later < mounts->v + mounts->n; later++)
+        if (path_is_within(later->point, row->point)) return false;
+    return !outside_is_within(row->point, &usual);
+}
+
 struct unit_list outside_settled(const struct service_settings *settings)
 {
     struct unit_list settled = settings_list(settings, SERVICE_LOCAL);
@@ -42,7 +53,8 @@ struct unit_list outside_settled(const struct service_settings *settings)
     unit_list_parse(&settled, OF_EACH_MACHINE);
     struct mounts mounts = mounts_read(0);
     for (const struct mounts_row *row = mounts.v; row < mounts.v + mounts.n; row++)
-        if ((row->is_quorumfs || mnt_fstype_is_netfs(row->type)) && strcmp(row->point, "/") != 0)
+        if ((row->is_quorumfs || mnt_fstype_is_netfs(row->type) || is_scratch(&mounts, row)) &&
+            strcmp(row->point, "/") != 0)
             unit_list_add(&settled, row->point);
     mounts_free(&mounts);
     return settled;
@@ -91,13 +103,15 @@ static void note_links(struct unit_list *found, const struct unit_list *settled,
 }
 
 /* `workplaces` gets their working directories, unless it is NULL. */
-static void note_processes(struct unit_list *found, struct unit_list *workplaces, const struct unit_list *settled,
+static void note_processes(struct unit_list *found, struct unit_list *workplaces, struct unit_list *settled,
                            const struct unit_list *units)
 {
     LISTING(processes, "/proc");
     for (pid_t pid; (pid = listing_next_number(&processes));) {
         if (!groups_contain(units, pid)) continue;
         LISTING_AT(process, processes.fd, processes.name, 0);
+        SCOPED_TEXT log = outside_follow(settled, process.fd, "fd/2");
+        if (log) unit_list_add(settled, log);
         SCOPED_TEXT workplace = workplaces ? outside_follow(settled, process.fd, "cwd") : NULL;
         if (workplace) unit_list_add(workplaces, workplace);
         note_links(found, settled, process.fd, "fd");
@@ -105,7 +119,7 @@ static void note_processes(struct unit_list *found, struct unit_list *workplaces
     }
 }
 
-void outside_note_open(struct unit_list *found, const struct unit_list *settled, const struct unit_list *units)
+void outside_note_open(struct unit_list *found, struct unit_list *settled, const struct unit_list *units)
 {
     note_processes(found, NULL, settled, units);
 }
@@ -210,8 +224,8 @@ char *outside_find(const struct service_plan *p, enum outside_evidence evidence)
     SCOPED_UNITS settled = outside_settled(&p->settings), files = {0}, workplaces = {0};
     SCOPED_TEXT record = str_printf("/run/quorumfs-volume/%s/" OUTSIDE_RECORD, p->request->name);
     char *found = NULL;
-    outside_note_recorded(&files, &settled, record);
     if (evidence >= OUTSIDE_USED) note_processes(&files, &workplaces, &settled, &p->units.all);
+    outside_note_recorded(&files, &settled, record);
     for (size_t i = 0; evidence == OUTSIDE_NAMED && !found && i < p->units.all.n; i++)
         found = find_named(p, &settled, i);
     if (evidence == OUTSIDE_NAMED && !found) found = find_argument(p, &settled);

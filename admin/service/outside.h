@@ -1,7 +1,7 @@
 /* outside.h - finds data of a service that would not move with it.
  *
- * A path is *settled* if it is in a mount point of the service, in a directory of --local, on a filesystem that
- * machines share, or where each machine has its own programs, settings, logs, caches, backups and temporary files. Any
+ * A path is *settled* if it is in a mount point of the service, in a directory of --local, on a shared or scratch
+ * filesystem, or where each machine has its own programs, settings, logs, caches, backups and temporary files. Any
  * other file that the service writes counts as its data, and so does any other directory that it names or works in. */
 #ifndef QFS_ADMIN_SERVICE_OUTSIDE_H
 #define QFS_ADMIN_SERVICE_OUTSIDE_H
@@ -21,8 +21,9 @@ bool outside_is_within(const char *path, const struct unit_list *directories);
 char *outside_follow(const struct unit_list *settled, int directory, const char *link);
 /* Adds a file to `found`, unless that has one of the same directory or is full. */
 void outside_note(struct unit_list *found, const char *file);
-/* Notes the unsettled files that processes of the units have open for writing. */
-void outside_note_open(struct unit_list *found, const struct unit_list *settled, const struct unit_list *units);
+/* Notes the unsettled files that processes of the units have open for writing. A standard error is a log, and
+ * becomes settled. */
+void outside_note_open(struct unit_list *found, struct unit_list *settled, const struct unit_list *units);
 /* Notes the files of a record that still exist and are unsettled. */
 void outside_note_recorded(struct unit_list *found, const struct unit_list *settled, const char *record);
 

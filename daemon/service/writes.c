@@ -70,21 +70,22 @@ static struct closed_files listen_for_round(const struct service_setup *s, int e
     return closed;
 }
 
-static void update_record(const struct service_setup *s, const struct unit_list *settled,
-                          const struct closed_files *closed, bool scans)
+static void update_record(const struct service_setup *s, struct unit_list *settled, const struct closed_files *closed,
+                          bool scans)
 {
     const struct runtime_file record = runtime_file(s, OUTSIDE_RECORD);
-    SCOPED_UNITS found = {0}, units = {0};
+    SCOPED_UNITS found = {0}, units = {0}, opened = {0};
     SCOPED_TEXT former = file_read_text(record.path);
     SCOPED_BUF lines = {0};
+    if (scans) job_load_units(s, &units);
+    if (units.n) outside_note_open(&opened, settled, &units);
     if (former) outside_note_recorded(&found, settled, record.path);
     for (unsigned i = 0; i < closed->n; i++) {
         SCOPED_TEXT file = name_of(closed->fds[i], settled);
         if (file) outside_note(&found, file);
         close(closed->fds[i]);
     }
-    if (scans) job_load_units(s, &units);
-    if (units.n) outside_note_open(&found, settled, &units);
+    for (size_t i = 0; i < opened.n; i++) outside_note(&found, opened.v[i]);
     for (size_t i = 0; i < found.n; i++) buf_printf(&lines, "%s\n", found.v[i]);
     if (former && !found.n) unlink(record.path);
     if (found.n && (!former || !slice_eq(slice_str(former), buf_slice(&lines))))
@@ -100,8 +101,8 @@ int job_record_writes(const struct service_setup *s, struct job_news *news)
     for (unsigned round = 0, idle = 0; idle < LAST_ROUNDS; round++) {
         const bool scans = atomic_exchange(&news->has_reviewed, false) || round % SCAN_ROUNDS == 0;
         if (scans) {
-            unit_list_free(&settled);
-            settled = outside_settled(&s->settings);
+            SCOPED_UNITS current = outside_settled(&s->settings);
+            unit_list_join(&settled, &current);
             mark_filesystems(events, &settled);
         }
         const struct closed_files later = listen_for_round(s, events, &settled);

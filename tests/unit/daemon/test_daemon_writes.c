@@ -25,7 +25,7 @@
 #include "util/file.h"
 #include "util/pidfile.h"
 
-#define TOP    "/mnt"
+#define TOP    "/srv"
 #define RECORD TOP "/run/" OUTSIDE_RECORD
 /* This word is in /proc/PID/cgroup of every process, so it stands in for the name of a unit. */
 #define UNIT "0::"
@@ -84,6 +84,28 @@ static void test_only_a_file_that_the_service_can_write_counts(void **state)
     for (size_t i = 0; i < sizeof fds / sizeof *fds; i++) close(fds[i]);
 }
 
+static void test_logs_and_scratch_files_do_not_count(void **state)
+{
+    const int errors = dup(STDERR_FILENO), log = create("a/log");
+    SCOPED_UNITS settled = outside_settled(&setup.settings), units = {0}, found = {0};
+    unit_list_add(&units, UNIT);
+    dup2(log, STDERR_FILENO);
+    outside_note_open(&found, &settled, &units);
+    dup2(errors, STDERR_FILENO);
+    close(errors);
+    assert_false(unit_list_has(&found, TOP "/a/log"));
+    expect_open(UNIT, TOP "/a/log");
+    close(log);
+
+    assert_int_equal(mount("none", "/mnt", "tmpfs", 0, NULL), 0);
+    SCOPED_UNITS alone = outside_settled(&setup.settings);
+    assert_true(outside_is_within("/mnt/file", &alone));
+    assert_int_equal(mkdir("/mnt/disk", 0755) || mount(TOP "/a", "/mnt/disk", NULL, MS_BIND, NULL), 0);
+    SCOPED_UNITS with_mount = outside_settled(&setup.settings);
+    assert_false(unit_list_has(&with_mount, "/mnt"));
+    assert_int_equal(umount2("/mnt", MNT_DETACH), 0);
+}
+
 static void test_a_link_may_not_lead_to_local_data(void **state)
 {
     SCOPED_UNITS points = settings_points(&setup.settings);
@@ -140,6 +162,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_only_a_file_that_the_service_can_write_counts, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_logs_and_scratch_files_do_not_count, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_link_may_not_lead_to_local_data, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_closed_file_is_recorded_under_its_last_name, set_up, tear_down),
     };
@@ -149,5 +172,6 @@ int main(void)
     if (unshare(CLONE_NEWNS | CLONE_NEWPID) || mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL)) return EXIT_SKIPPED;
     const pid_t child = fork();
     if (child) _exit(waitpid(child, &status, 0) == child && WIFEXITED(status) ? WEXITSTATUS(status) : 1);
+    if (access(TOP, F_OK) != 0) return EXIT_SKIPPED;
     return mount("proc", "/proc", "proc", 0, NULL) ? EXIT_SKIPPED : cmocka_run_group_tests(tests, NULL, NULL);
 }
