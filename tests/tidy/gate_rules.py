@@ -19,8 +19,6 @@ CORES = 2
 with open(os.path.join(sys.argv.pop(), "meson-info", "intro-tests.json")) as tests_file:
     PROGRAMS = json.load(tests_file)
 DURATIONS = schedule.recorded_durations()
-# A mutant relies on this case of --full, which needs systemd. Add none.
-NOT_ADMITTED = {"service-data"}
 
 
 def in_gate(tier):
@@ -64,7 +62,6 @@ class Coverage(unittest.TestCase):
 
     def test_no_mutant_relies_on_a_test_that_is_left_out(self):
         names = {name.partition("/")[2] for name in [*gate_programs(), *(case[0] for case in gate_cases())]}
-        names |= NOT_ADMITTED
         for patch in Path(TOP, "tests/mutants").rglob("*.patch"):
             catchers = re.search("^Caught by: (.*)", patch.read_text(), re.M)[1]
             self.assertLessEqual({catcher.split()[0] for catcher in catchers.split(",")}, names, patch.name)
