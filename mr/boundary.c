@@ -32,17 +32,15 @@ static bool shares_usage(const char *path, const char *parent)
 /* Returns 0 if a file in `parent` can be linked into `path`, and otherwise the error. */
 static int try_link(const char *path, const char *parent)
 {
-    char *source = str_printf("%s/" MR_PROBE_PREFIX "XXXXXX", parent);
+    SCOPED_TEXT source = str_printf("%s/" MR_PROBE_PREFIX "XXXXXX", parent);
     int fd = mkostemp(source, O_CLOEXEC), rc = fd < 0 ? -errno : 0;
     if (fd >= 0) {
-        char *target = str_printf("%s%s", path, strrchr(source, '/'));
+        SCOPED_TEXT target = str_printf("%s%s", path, strrchr(source, '/'));
         close(fd);
         rc = link(source, target) < 0 ? -errno : 0;
         if (rc == 0) unlink(target);
         unlink(source);
-        free(target);
     }
-    free(source);
     return rc;
 }
 
@@ -50,11 +48,10 @@ static bool is_volume_root(const char *path)
 {
     struct statfs fs;
     if (statfs(path, &fs) < 0 || fs.f_type != FUSE_SUPER_MAGIC) return false;
-    char *parent = str_printf("%s/..", path);
+    SCOPED_TEXT parent = str_printf("%s/..", path);
     int rc = shares_usage(path, parent) ? 0 : try_link(path, parent);
     for (int i = 0; i < COMPARISONS && rc != 0 && rc != -EXDEV; i++)
         if (shares_usage(path, parent)) rc = 0;
-    free(parent);
     return rc != 0 && access(path, F_OK) == 0;
 }
 
@@ -64,9 +61,8 @@ static char *find_below(const char *path)
     char *found = NULL;
     while (!found && listing_next(&dir)) {
         if (dir.entry->d_type != DT_DIR && dir.entry->d_type != DT_UNKNOWN) continue;
-        char *child = str_printf("%s/%s", path, dir.name);
+        SCOPED_TEXT child = str_printf("%s/%s", path, dir.name);
         found = mr__find_boundary(child);
-        free(child);
     }
     return found;
 }

@@ -126,12 +126,7 @@ static void print_scaled(struct buf *out, struct slice units, size_t scale)
     put_bytes(out, slice_after(units, whole));
 }
 
-void mr__decimal_complain(struct buf *why, struct slice key, struct slice value)
-{
-    mr__decimal_complain_as(why, "summed", key, value);
-}
-
-void mr__decimal_complain_as(struct buf *why, const char *verb, struct slice key, struct slice value)
+void mr__decimal_complain(struct buf *why, const char *verb, struct slice key, struct slice value)
 {
     buf_printf(why, "the key '%s' has a value that cannot be %s: '%s'; ", text_show(key).text, verb,
                text_show(value).text);
@@ -193,4 +188,13 @@ void mr__sum_print(struct decimal_sum *s, struct buf *out)
     buf_clear(&s->digits);
     buf_reserve(&s->digits, mpz_sizeinbase(s->units, BASE) + sizeof "-");
     print_scaled(out, slice_str(mpz_get_str((char *)s->digits.p, BASE, s->units)), (size_t)s->scale);
+}
+
+void mr__decimal_print(const struct decimal *d, struct buf *out)
+{
+    struct decimal_sum sum;
+    mr__sum_init(&sum);
+    mr__sum_add(&sum, d);
+    mr__sum_print(&sum, out);
+    mr__sum_free(&sum);
 }

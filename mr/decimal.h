@@ -116,10 +116,8 @@ static inline bool mr__fixed_overflows_integer(const struct fixed_sum *sum)
     return !sum->has_decimals && (sum->units > INT64_MAX || sum->units < INT64_MIN);
 }
 
-/* Appends the message for a value that mr__decimal_parse() refuses. */
-void mr__decimal_complain(struct buf *why, struct slice key, struct slice value);
-/* The same with another word than "summed". */
-void mr__decimal_complain_as(struct buf *why, const char *verb, struct slice key, struct slice value);
+/* Appends the message for a value that mr__decimal_parse() refuses. `verb` is a word such as "summed". */
+void mr__decimal_complain(struct buf *why, const char *verb, struct slice key, struct slice value);
 
 /* A sum of any precision. It has as many decimal places as its most precise term. */
 struct decimal_sum {
@@ -136,5 +134,7 @@ void mr__sum_add(struct decimal_sum *s, const struct decimal *d);
 void mr__sum_divide(struct decimal_sum *s, uint64_t divisor);
 void mr__sum_print(struct decimal_sum *s, struct buf *out);
 void mr__sum_free(struct decimal_sum *s);
+/* Appends a number as a sum of it alone is printed. */
+void mr__decimal_print(const struct decimal *d, struct buf *out);
 
 #endif

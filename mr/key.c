@@ -17,19 +17,16 @@ static int key_fd = -1;
 
 int mr__job_key_make(const char *scratch, struct buf *pem, struct buf *why)
 {
-    char *ca = str_printf("%s/ca", scratch), *path = str_printf("%s/job.pem", ca);
+    SCOPED_TEXT ca = str_printf("%s/ca", scratch), path = str_printf("%s/job.pem", ca);
     struct io_cert_request request = {
         .ca = ca, .name = "job", .out = path, .role = ROLE_READ_WRITE, .lifetime = LIFETIME_S};
     struct identity identity;
-    struct buf problem = {0};
+    SCOPED_BUF problem = {0};
     int rc = io_ca_init(ca, LIFETIME_S, &problem);
     if (rc == 0) rc = io_ca_issue(&request, &identity, &problem);
     if (rc == 0) rc = file_read(path, KEY_BYTES, pem);
     if (rc < 0) buf_printf(why, "cannot make a key for the job: %s", problem.n ? (char *)problem.p : err_text(rc));
     file_remove_tree(ca);
-    buf_free(&problem);
-    free(path);
-    free(ca);
     return rc;
 }
 
@@ -66,10 +63,7 @@ char *mr__job_key_store(const char *epoch_directory, struct slice pem)
 
 bool mr__job_key_find(const char *directory)
 {
-    struct buf pem = {0};
-    char *path = str_printf("%s/now/key", directory);
-    bool found = file_read(path, KEY_BYTES, &pem) == 0 && mr__job_key_use(buf_slice(&pem)) == 0;
-    buf_free(&pem);
-    free(path);
-    return found;
+    SCOPED_BUF pem = {0};
+    SCOPED_TEXT path = str_printf("%s/now/key", directory);
+    return file_read(path, KEY_BYTES, &pem) == 0 && mr__job_key_use(buf_slice(&pem)) == 0;
 }

@@ -13,12 +13,10 @@ static void print_line(void *arg, enum trace_level level, const char *text) { mr
 static struct io_loop *loop_with_job_key(void)
 {
     const char *own = getenv(IO_IDENTITY_ENV);
-    char *saved = own ? str_printf("%s", own) : NULL, *path = str_printf("/proc/self/fd/%d", mr__job_key_fd());
+    SCOPED_TEXT saved = own ? str_printf("%s", own) : NULL, path = str_printf("/proc/self/fd/%d", mr__job_key_fd());
     check(setenv(IO_IDENTITY_ENV, path, 1) == 0);
     struct io_loop *loop = io_loop_new();
     check((saved ? setenv(IO_IDENTITY_ENV, saved, 1) : unsetenv(IO_IDENTITY_ENV)) == 0);
-    free(saved);
-    free(path);
     return loop;
 }
 

@@ -23,8 +23,7 @@ char *mr__str(struct slice s)
 
 char **mr__string_vector(struct slice strings)
 {
-    size_t count = 0;
-    for (size_t at = 0; at < strings.n; at++) count += strings.p[at] == 0;
+    size_t count = mr__count(strings, 0);
     char **vector = xcalloc(1, (count + 1) * sizeof *vector + strings.n);
     char *text = (char *)(vector + count + 1);
     if (strings.n) memcpy(text, strings.p, strings.n);
@@ -122,6 +121,13 @@ struct slice mr__decimal(char space[MR_DECIMAL_MAX], int64_t n)
     } while (left);
     if (n < 0) *--p = '-';
     return slice_of(p, (size_t)(end - p));
+}
+
+char *mr__output_path(const char *output)
+{
+    char *path = file_absolute(output);
+    for (size_t n = strlen(path); n > 1 && path[n - 1] == '/';) path[--n] = 0;
+    return path;
 }
 
 int mr__rmtree(const char *path)

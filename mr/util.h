@@ -31,6 +31,9 @@ static inline uint64_t mr__scale(uint64_t n, uint64_t times, uint64_t over)
 {
     return (uint64_t)((unsigned __int128)n * times / over);
 }
+/* Returns it absolute and without a slash at its end. The caller frees it. */
+char *mr__output_path(const char *output);
+
 /* Returns how often `byte` occurs. */
 size_t mr__count(struct slice s, uint8_t byte);
 static inline bool mr__starts_with(struct slice s, struct slice prefix)

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/address.h"
+#include "base/scoped.h"
 #include "cli/cli.h"
 #include "cli/mr/ssh_names.h"
 #include "admin/client/member_name.h"
@@ -108,7 +109,7 @@ static int add_members(struct mr_settings *s, const char *directory, uint32_t sl
 int mr_hosts_prepare(const char *list, const char *job, struct mr_settings *settings)
 {
     if (!list) return EXIT_OK;
-    char *copy = copy_of(slice_str(job));
+    SCOPED_TEXT copy = copy_of(slice_str(job));
     const char *directory = dirname(copy);
     int code = EXIT_OK;
     while (code == EXIT_OK && *list) {
@@ -120,7 +121,6 @@ int mr_hosts_prepare(const char *list, const char *job, struct mr_settings *sett
         else
             add_host(settings, (struct mr_host){.names = {copy_of(name)}, .slots = slots});
     }
-    free(copy);
     return code;
 }
 

@@ -7,6 +7,7 @@
 
 #include "base/address.h"
 #include "base/format.h"
+#include "base/scoped.h"
 #include "cli/cli.h"
 #include "admin/client/identities/identity.h"
 #include "admin/client/host/machine.h"
@@ -17,12 +18,10 @@
 static char *identity_in_record(const char *path)
 {
     struct stat st;
-    char *record = stat(path, &st) == 0 ? mount_record_read(MOUNT_RECORDS_SYSTEM, st.st_dev) : NULL;
+    SCOPED_TEXT record = stat(path, &st) == 0 ? mount_record_read(MOUNT_RECORDS_SYSTEM, st.st_dev) : NULL;
     const char *field = record ? strstr(record, IDENTITY_FIELD) : NULL;
     const char *value = field ? field + strlen(IDENTITY_FIELD) : "";
-    char *identity = *value == '/' ? str_printf("%.*s", (int)strcspn(value, "\n"), value) : NULL;
-    free(record);
-    return identity;
+    return *value == '/' ? str_printf("%.*s", (int)strcspn(value, "\n"), value) : NULL;
 }
 
 static char *identity_in_directory(const char *dir)
@@ -50,10 +49,9 @@ char *mr_identity_of_mount(const char *path)
 static int select_if_usable(char *path)
 {
     struct identity id;
-    struct buf unused = {0};
+    SCOPED_BUF unused = {0};
     bool usable = path && io_identity_check(path, &id, &unused) == 0 && id.role != ROLE_READ_ONLY && !id.volume[0];
     int code = usable ? cli_identity_select(path) : EXIT_OK;
-    buf_free(&unused);
     free(path);
     return code;
 }
@@ -72,7 +70,7 @@ int mr_identity_for_job(const char *job, const char *address, const char *hosts,
 {
     bool launches = hosts || settings->launcher;
     if (io_identity_path() || (!launches && !is_tcp(address))) return EXIT_OK;
-    char *copy = str_printf("%s", job);
+    SCOPED_TEXT copy = str_printf("%s", job);
     const char *directory = dirname(copy);
     char *machines = getenv(IO_IDENTITY_ENV) ? NULL : identity_of_machine(directory);
     bool secured = machines != NULL;
@@ -82,15 +80,13 @@ int mr_identity_for_job(const char *job, const char *address, const char *hosts,
     else
         free(machines);
     settings->wants_key = !io_identity_path() && (hosts || (settings->launcher && secured));
-    free(copy);
     return code;
 }
 
 int mr_identity_for_worker(const char *job, const char *address)
 {
     if (getenv(IO_IDENTITY_ENV) || (!job && !is_tcp(address))) return EXIT_OK;
-    char *copy = str_printf("%s", job ? job : ".");
+    SCOPED_TEXT copy = str_printf("%s", job ? job : ".");
     char *identity = mr_identity_of_mount(dirname(copy));
-    free(copy);
     return select_if_usable(identity || job ? identity : identity_in_directory(MACHINE_SYSTEM_DIR));
 }

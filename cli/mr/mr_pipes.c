@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/format.h"
+#include "base/scoped.h"
 #include "cli/cli.h"
 #include "util/file.h"
 
@@ -86,14 +87,11 @@ static char *choose_parent(const struct mr_options *o, bool is_shared)
 
 static int make_directory(struct mr_pipes *p, const struct mr_options *o, bool is_shared)
 {
-    char *parent = choose_parent(o, is_shared), *name = str_printf("%s/.quorumfs-pipe-XXXXXX", parent);
+    SCOPED_TEXT parent = choose_parent(o, is_shared), name = str_printf("%s/.quorumfs-pipe-XXXXXX", parent);
     int rc = mkdtemp(name) ? 0 : -errno;
     if (rc == 0) p->directory = str_printf("%s", name);
     if (rc == 0) rc = start_janitor(p);
-    int code = rc < 0 ? fail(EXIT_FAILED, "cannot make a temporary directory in %s: %s", parent, err_text(rc)) : 0;
-    free(parent);
-    free(name);
-    return code;
+    return rc < 0 ? fail(EXIT_FAILED, "cannot make a temporary directory in %s: %s", parent, err_text(rc)) : 0;
 }
 
 static int store_input(struct mr_pipes *p, struct mr_options *o)
@@ -136,10 +134,9 @@ int mr_pipes_open(struct mr_pipes *p, struct mr_options *o, struct mr_settings *
 
 static int print_file(const struct mr_pipes *p, const char *name, int to)
 {
-    char *path = str_printf("%s/%s", p->output, name);
+    SCOPED_TEXT path = str_printf("%s/%s", p->output, name);
     int fd = open(path, O_RDONLY | O_CLOEXEC), rc = fd < 0 ? -errno : copy(fd, to);
     if (fd >= 0) close(fd);
-    free(path);
     return rc;
 }
 

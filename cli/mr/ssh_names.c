@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/format.h"
+#include "base/scoped.h"
 #include "util/file.h"
 
 #define INCLUDE_DEPTH 4
@@ -27,10 +28,9 @@ static void add_name(struct mr_host *host, const char *name)
 static void add_host_name(struct mr_host *host, const char *name)
 {
     if (strncasecmp(name, "localhost", strlen("localhost")) == 0) return;
-    char *label = str_printf("%.*s", (int)strcspn(name, "."), name);
+    SCOPED_TEXT label = str_printf("%.*s", (int)strcspn(name, "."), name);
     add_name(host, name);
     if (label[strspn(label, "0123456789")]) add_name(host, label);
-    free(label);
 }
 
 static void add_reverse_name(struct mr_host *host, const char *machine)
@@ -77,27 +77,24 @@ static void search_text(struct alias_search *s, char *text, unsigned depth)
 static void search_files(struct alias_search *s, const char *pattern, unsigned depth)
 {
     glob_t files = {0};
-    char *full = strchr("/~", *pattern) ? str_printf("%s", pattern) : str_printf("%s/%s", s->directory, pattern);
+    SCOPED_TEXT full = strchr("/~", *pattern) ? str_printf("%s", pattern) : str_printf("%s/%s", s->directory, pattern);
     if (depth <= INCLUDE_DEPTH) glob(full, GLOB_TILDE, NULL, &files);
     for (size_t i = 0; i < files.gl_pathc; i++) {
-        char *text = file_read_text(files.gl_pathv[i]);
+        SCOPED_TEXT text = file_read_text(files.gl_pathv[i]);
         if (text) search_text(s, text, depth);
-        free(text);
     }
     globfree(&files);
-    free(full);
 }
 
 /* ssh takes the home directory from the user database, not from HOME. */
 static char *find_alias(const struct mr_host *known)
 {
     const struct passwd *user = getpwuid(getuid());
-    char *own = str_printf("%s/.ssh", user ? user->pw_dir : "");
+    SCOPED_TEXT own = str_printf("%s/.ssh", user ? user->pw_dir : "");
     struct alias_search s = {.known = known, .directory = own};
     search_files(&s, "config", 0);
     s.directory = "/etc/ssh";
     search_files(&s, "ssh_config", 0);
-    free(own);
     return s.alias;
 }
 
@@ -107,12 +104,11 @@ void ssh_names_find(const char *machine, const char *host_name, struct mr_host *
     bool local = mr_names_this_machine(machine);
     if (!local) add_reverse_name(&known, machine);
     if (!local && host_name && !mr_names_this_machine(host_name)) add_host_name(&known, host_name);
-    char *alias = local ? NULL : find_alias(&known);
+    SCOPED_TEXT alias = local ? NULL : find_alias(&known);
     if (alias) add_name(host, alias);
     for (unsigned i = 0; i < MR_HOST_NAMES_MAX && known.names[i]; i++) {
         add_name(host, known.names[i]);
         free(known.names[i]);
     }
     if (!host->names[0]) host->names[0] = str_printf("%s", machine);
-    free(alias);
 }

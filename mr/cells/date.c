@@ -312,9 +312,8 @@ static bool get_other_number(struct slice text, struct count *out)
 {
     char plain[64];
     if (!mr__decimal_parse(text, &(struct decimal){0})) return false;
-    char *copy = mr__str(text);
+    SCOPED_TEXT copy = mr__str(text);
     snprintf(plain, sizeof plain, "%.9Lf", strtold(copy, NULL));
-    free(copy);
     return get_plain(scan_of(slice_str(plain)), out);
 }
 

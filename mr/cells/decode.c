@@ -126,8 +126,8 @@ struct slice mr__clean_lines(struct slice lines, struct buf *space)
 int text_decode(struct slice in, const char *encoding, struct buf *out, struct buf *why)
 {
     struct decoder decoder;
-    struct buf text = {0};
-    struct buf space = {0};
+    SCOPED_BUF text = {0};
+    SCOPED_BUF space = {0};
     int rc = mr__decoder_open(&decoder, in, encoding, why);
     put_bytes(decoder.encoding ? &space : &text, in);
     if (decoder.encoding) rc = mr__decoder_run(&decoder, &space, true, &text, why);
@@ -136,7 +136,5 @@ int text_decode(struct slice in, const char *encoding, struct buf *out, struct b
         put_bytes(out, mr__clean_lines(slice_after(buf_slice(&text), mr__bom_length(buf_slice(&text))), &space));
     }
     mr__decoder_close(&decoder);
-    buf_free(&text);
-    buf_free(&space);
     return rc;
 }

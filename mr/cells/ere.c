@@ -143,11 +143,10 @@ static bool unroll(struct translation *t, size_t least, size_t most)
     struct slice operand = slice_after(buf_slice(t->out), t->operand);
     size_t optional = most == UNBOUNDED ? 1 : most - least;
     if (t->operand + (uint64_t)operand.n * (least + optional) > UNROLLED_BYTES_MAX) return false;
-    char *copy = mr__str(operand);
+    SCOPED_TEXT copy = mr__str(operand);
     t->out->n = t->operand;
     for (size_t i = 0; i < least + optional; i++) buf_printf(t->out, i < least ? "%s" : "(%s", copy);
     for (size_t i = 0; i < optional; i++) buf_printf(t->out, most == UNBOUNDED ? ")*" : ")?");
-    free(copy);
     return true;
 }
 

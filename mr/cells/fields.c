@@ -168,11 +168,18 @@ struct slice mr__fields_unquote(struct dialect d, struct slice fields, struct bu
     return buf_slice(space);
 }
 
-struct slice mr__fields_take(struct dialect d, struct slice *record, bool *more, struct buf *space)
+struct slice mr__fields_next(struct dialect d, struct slice *record)
 {
     struct slice field = slice_of(record->p, field_end(d, *record, 0));
-    *more = field.n < record->n;
-    *record = slice_after(*record, field.n + *more);
+    *record = slice_after(*record, min_u64(field.n + 1, record->n));
+    return field;
+}
+
+struct slice mr__fields_take(struct dialect d, struct slice *record, bool *more, struct buf *space)
+{
+    size_t length = record->n;
+    struct slice field = mr__fields_next(d, record);
+    *more = field.n < length;
     return mr__fields_unquote(d, field, space);
 }
 
@@ -185,14 +192,13 @@ struct slice mr__fields_at(struct dialect d, struct slice record, uint32_t field
 
 struct slice mr__fields_join(struct dialect d, struct slice first, struct slice rest, uint32_t count, struct buf *space)
 {
-    struct buf unquoted = {0};
+    SCOPED_BUF unquoted = {0};
     buf_clear(space);
     put_bytes(space, first);
     for (bool more = rest.n; more && count; count--) {
         put_u8(space, ' ');
         put_bytes(space, mr__fields_take(d, &rest, &more, &unquoted));
     }
-    buf_free(&unquoted);
     return buf_slice(space);
 }
 

@@ -61,6 +61,8 @@ size_t mr__fields_find_cut(uint8_t separator, struct slice lines, uint32_t last,
 /* Returns one or more whole fields without their CSV quoting. The result is `fields` itself or lies in `space`. */
 struct slice mr__fields_unquote(struct dialect d, struct slice fields, struct buf *space);
 
+/* Takes the first field off `record`, as it is written. */
+struct slice mr__fields_next(struct dialect d, struct slice *record);
 /* Takes the first field off `record`, and returns it without its quotes. `*more` says whether a separator followed. */
 struct slice mr__fields_take(struct dialect d, struct slice *record, bool *more, struct buf *space);
 

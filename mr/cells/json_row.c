@@ -20,7 +20,7 @@ struct mr_json_step {
 /* The names lie in `text`. */
 static struct mr_json_cell *cells_of(struct dialect d, struct slice names, struct buf *text, size_t *count)
 {
-    struct buf space = {0};
+    SCOPED_BUF space = {0};
     *count = names.n ? mr__fields_count(d, names) : 0;
     struct mr_json_cell *cells = xcalloc(*count + 1, sizeof *cells);
     buf_reserve(text, names.n + 1);
@@ -29,7 +29,6 @@ static struct mr_json_cell *cells_of(struct dialect d, struct slice names, struc
         cells[i].path = slice_of(text->p + text->n, name.n);
         put_bytes(text, name);
     }
-    buf_free(&space);
     return cells;
 }
 

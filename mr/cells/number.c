@@ -85,7 +85,7 @@ bool mr__number_read(enum number_style style, struct slice *text, struct buf *sp
 void mr__number_complain(enum number_style style, struct slice text, struct buf *why)
 {
     struct written point, comma;
-    struct buf first = {0}, second = {0};
+    SCOPED_BUF first = {0}, second = {0};
     bool fits_point = parse_written(text, '.', &point), fits_comma = parse_written(text, ',', &comma);
     check(fits_point || fits_comma);
     buf_printf(why, "the number '%s' ", text_show(text).text);
@@ -94,8 +94,6 @@ void mr__number_complain(enum number_style style, struct slice text, struct buf 
     else
         buf_printf(why, "is ambiguous: it is %s with --decimal-mark '.', and %s with --decimal-mark ','; give one",
                    text_show(print_plain(&point, &first)).text, text_show(print_plain(&comma, &second)).text);
-    buf_free(&first);
-    buf_free(&second);
 }
 
 bool mr__is_number(struct slice text)

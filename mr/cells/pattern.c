@@ -66,10 +66,9 @@ static bool compile_fallback(struct pattern *p, const char *text, struct buf *wh
 /* Returns false if the pattern is malformed or too large. */
 static bool compile_automaton(struct pattern *p, const char *text, bool unrolled)
 {
-    struct buf translated = {0};
+    SCOPED_BUF translated = {0};
     bool ok = mr__ere_translate(text, (struct ere_options){p->framed, unrolled}, &translated, &p->notes);
     if (ok) p->automaton = automaton_new(translated.p, translated.n, p->ignore_case);
-    buf_free(&translated);
     return ok;
 }
 
@@ -81,7 +80,7 @@ static bool refuse(const struct pattern *p, const char *cause, struct buf *why)
 
 static bool compile(struct pattern *p, struct buf *why)
 {
-    char *text = mr__str(prepare(p, slice_str(p->text)));
+    SCOPED_TEXT text = mr__str(prepare(p, slice_str(p->text)));
     p->framed = mr__ere_needs_frames(text);
     if (compile_automaton(p, text, false) && !p->automaton) compile_automaton(p, text, true);
     bool ok = mr__pattern_is_linear(p);
@@ -93,7 +92,6 @@ static bool compile(struct pattern *p, struct buf *why)
         ok = compile_fallback(p, text, why);
     if (p->automaton) mr__literals_of(text, p->ignore_case, &p->literals);
     p->plain = !p->ignore_case && text_ascii_prefix(slice_of(p->text, strcspn(p->text, SPECIAL))) == strlen(p->text);
-    free(text);
     return ok;
 }
 
@@ -138,11 +136,10 @@ void mr__pattern_free(struct pattern *p)
 static bool fallback_matches(const struct pattern *p, struct slice line)
 {
     regmatch_t range = {.rm_so = 0, .rm_eo = (regoff_t)line.n};
-    char *text = mr__str(line);
+    SCOPED_TEXT text = mr__str(line);
     locale_t previous = uselocale(p->fallback.locale);
     int rc = regexec(&p->fallback.regex, text, 1, &range, REG_STARTEND);
     uselocale(previous);
-    free(text);
     return rc == 0;
 }
 

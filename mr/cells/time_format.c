@@ -163,10 +163,9 @@ const char *mr__time_format_new(struct slice text, struct mr_time_format **out)
         else if (!(f->zone = mr__zone_find(word)))
             return "a year, or a zone in " MR_ZONES " such as Europe/Paris, after the @";
     }
-    char *format = mr__str(text);
+    SCOPED_TEXT format = mr__str(text);
     f->has_only_digits = true;
     uint8_t unknown = add_steps(f, format);
-    free(format);
     lay_out(f);
     return check_parts(f, unknown);
 }

@@ -121,7 +121,7 @@ static struct span *read_span(const struct mr_zone *zone, int64_t start)
 {
     struct span *s = xcalloc(1, sizeof *s);
     const char *own = getenv("TZ");
-    char *saved = own ? str_printf("%s", own) : NULL;
+    SCOPED_TEXT saved = own ? str_printf("%s", own) : NULL;
     set_zone(zone->path);
     int64_t at = start - 2 * DAY_MINUTES, end = start + (1 << SPAN_BITS) + 2 * DAY_MINUTES;
     s->offsets[0] = offset_at(at);
@@ -138,7 +138,6 @@ static struct span *read_span(const struct mr_zone *zone, int64_t start)
     }
     s->ends[s->changes] = INT64_MAX;
     set_zone(saved);
-    free(saved);
     return s;
 }
 

@@ -26,10 +26,8 @@ static int add_file(const struct mr_assembly *a, const struct mr_result *result,
 int mr__assembly_add(struct mr_assembly *a, const struct mr_result *result)
 {
     if (mr__is_output_record(result->name)) return -EEXIST;
-    char *path = str_printf("%s/%s", a->tree, result->name);
-    int rc = S_ISDIR(result->st->st_mode) ? add_directory(a, result, path) : add_file(a, result, path);
-    free(path);
-    return rc;
+    SCOPED_TEXT path = str_printf("%s/%s", a->tree, result->name);
+    return S_ISDIR(result->st->st_mode) ? add_directory(a, result, path) : add_file(a, result, path);
 }
 
 static int replace_directory(const struct mr_assembly *a, const char *source, const char *copy)
@@ -37,9 +35,8 @@ static int replace_directory(const struct mr_assembly *a, const char *source, co
     struct stat st, directory;
     const char *name = copy + strlen(a->tree) + 1;
     const struct mr_result result = {.path = source, .name = name, .st = &st, .directory = &directory};
-    char *attempt = mr__str(slice_of(source, strlen(source) - strlen(name)));
+    SCOPED_TEXT attempt = mr__str(slice_of(source, strlen(source) - strlen(name)));
     int rc = lstat(source, &st) < 0 || lstat(attempt, &directory) < 0 ? -errno : 0;
-    free(attempt);
     return rc < 0 ? rc : mr__access_replace_directory(&result, a->replaced, copy, a->why);
 }
 

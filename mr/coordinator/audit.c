@@ -2,7 +2,6 @@
 #include "mr/coordinator/audit.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 
 #include "mr/job/name_map.h"
 #include "mr/job/warning.h"
@@ -145,8 +144,7 @@ static struct text_shown show_path(const struct mr_audit *audit, size_t index)
 {
     struct slice paths = buf_slice(&audit->job->format.table.query->paths);
     SCOPED_BUF space = {0};
-    struct text_shown shown = text_show(mr__fields_at(MR_QUOTED_TABS, paths, (uint32_t)index + 1, &space));
-    return shown;
+    return text_show(mr__fields_at(MR_QUOTED_TABS, paths, (uint32_t)index + 1, &space));
 }
 
 static bool is_unknown_path(const struct mr_account *total, size_t index)
@@ -193,14 +191,13 @@ static bool explain_unknown_path(const struct mr_audit *audit, const struct mr_a
 {
     size_t path = find_needed_unknown_path(audit, total);
     if (path == SIZE_MAX) return false;
-    char *condition = str_printf("%s!=", show_path(audit, path).text);
+    SCOPED_TEXT condition = str_printf("%s!=", show_path(audit, path).text);
     buf_printf(why,
                "no line has the path '%s', so nothing was published; write the exact names of the members, as in "
                "request.uri, and end the path at an array, or add --where %s to read only the lines that have it\n"
                "  the first object is in ",
                show_path(audit, path).text, text_word(condition).text);
     put_place(audit, mr__tally(total, MR_TALLY_ABSENT, path)->first.place, true, why);
-    free(condition);
     return true;
 }
 

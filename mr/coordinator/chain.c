@@ -323,6 +323,10 @@ static void drop_if_unbegun(const struct chain *c)
     free(out);
 }
 
+int mr_run_with(const struct mr_options *o, const struct mr_extras *x) { return mr_chain_with(o, x, 1); }
+
+int mr_run(const struct mr_options *o) { return mr_run_with(o, NULL); }
+
 int mr_chain(const struct mr_options *v, size_t n) { return mr_chain_with(v, NULL, n); }
 
 int mr_chain_with(const struct mr_options *v, const struct mr_extras *x, size_t n)

@@ -59,8 +59,8 @@ static int spawn_one(struct coord *c)
 {
     /* They are helpers (caller.h), so Ctrl-C does not reach them: we end them. They survive our death, for a
      * coordinator that takes over; if none does they end by themselves. */
-    char *base = str_printf("%.*s", (int)(strrchr(c->run->dir, '/') - c->run->dir), c->run->dir);
-    char *ports = mr__ports_text(c->run->settings->ports);
+    SCOPED_TEXT base = str_printf("%.*s", (int)(strrchr(c->run->dir, '/') - c->run->dir), c->run->dir);
+    SCOPED_TEXT ports = mr__ports_text(c->run->settings->ports);
     int key = mr__job_key_fd();
     char *argv[] = {"/proc/self/exe",
                     "mr",
@@ -87,8 +87,6 @@ static int spawn_one(struct coord *c)
     ch->c = c;
     int rc = io_spawn(c->loop, &o, &ch->process);
     free(environment);
-    free(base);
-    free(ports);
     if (rc < 0) {
         free(ch);
         return rc;

@@ -58,9 +58,8 @@ static void consider(void *arg, const char *path)
     struct job_look look;
     if (mr__jobdir_look(path, &look) < 0) return;
     bool is_own = look.state == JOB_DONE && (mr__chain_is(path) ? is_same_chain(s, path) : is_same_job(s, path));
-    char *output = is_own ? mr__jobdir_output_here(path) : NULL;
+    SCOPED_TEXT output = is_own ? mr__jobdir_output_here(path) : NULL;
     if (output) mr__earlier_add(s->earlier, basename(output));
-    free(output);
     mr__look_free(&look);
 }
 

@@ -6,7 +6,6 @@
 
 #include "mr/plan/results.h"
 #include "mr/plan/state/chain.h"
-#include "mr/job/join.h"
 #include "mr/job/account.h"
 #include "mr/job/columns.h"
 #include "mr/job/query.h"
@@ -404,9 +403,8 @@ static bool reads_doubt(const struct plan *plan)
         if (!mr__starts_with(slice_str(file->path + parent.n), slice_str("part-")) ||
             (seen.p && slice_eq(parent, seen)))
             continue;
-        char *output = mr__str(parent);
+        SCOPED_TEXT output = mr__str(parent);
         bool has_doubt = mr__results_counter(output, DOUBT_COUNTER, &(uint64_t){0});
-        free(output);
         if (has_doubt) return true;
         seen = parent;
     }
@@ -439,18 +437,16 @@ int mr__handoff_task(const char *input, struct job *j, struct buf *why)
     struct chainfile chain = {0};
     struct slice parent = mr__parent(input);
     if (parent.n == 0) return 0;
-    char *directory = mr__str(slice_of(parent.p, parent.n - 1));
+    SCOPED_TEXT directory = mr__str(slice_of(parent.p, parent.n - 1));
     bool in_chain = mr__chain_is(directory) && mr__chain_read(directory, &chain);
     int rc = 0;
     for (uint32_t i = 0; in_chain && i < chain.n; i++) {
-        char *output = mr__chain_output(directory, i);
+        SCOPED_TEXT output = mr__chain_output(directory, i);
         if (i) pass_quotes(&chain.v[i - 1].job, &chain.v[i].job);
         if (strcmp(output, input) == 0 && mr__joins(&j->format))
             rc = mr__handoff_connect(&chain.v[i].job, j, false, why);
-        free(output);
     }
     mr__chainfile_free(&chain);
-    free(directory);
     return rc;
 }
 
@@ -490,13 +486,11 @@ static int parse_counters(struct slice text, uint32_t job, struct counters *out)
 
 int mr__handoff_read_account(const char *output, uint32_t job, struct counters *out, struct buf *why)
 {
-    char *counters = str_printf("%s/_counters", output), *skipped = str_printf("%s/_skipped", output);
+    SCOPED_TEXT counters = str_printf("%s/_counters", output), skipped = str_printf("%s/_skipped", output);
     SCOPED_BUF text = {0};
     int rc = file_read(counters, SIZE_MAX, &text);
     if (rc == 0) rc = parse_counters(buf_slice(&text), job, out);
     if (rc == 0 && out->built_in[MR_SKIPPED]) rc = file_read(skipped, SIZE_MAX, &out->skipped);
     if (rc < 0) buf_printf(why, "cannot read the counters and skipped records in %s: %s", output, err_text(rc));
-    free(counters);
-    free(skipped);
     return rc;
 }

@@ -44,12 +44,11 @@ void mr__home_abandon(struct coord *c, const struct home *h)
 
 static void ask(struct home *h, struct peer *p)
 {
-    struct buf b = {0};
+    SCOPED_BUF b = {0};
     h->asked = p;
     h->ask_again = false;
     put_slice16(&b, slice_str(h->dir));
     mr__coord_send(p, MR_ADOPT, &b);
-    buf_free(&b);
 }
 
 /* A worker with the same host may reach it; it will see for itself. On our own there will be a new one. */

@@ -161,7 +161,7 @@ static void put_advice(struct buf *b, const struct run *r, const struct sched_fa
 
 void mr__idle_report(const struct run *r, const struct sched_facts *facts, struct buf *summary)
 {
-    struct buf advice = {0};
+    SCOPED_BUF advice = {0};
     for (enum sched_phase phase = SCHED_MAP; phase <= SCHED_REDUCE; phase++) {
         const struct sched_idle_phase *p = &r->idle.phases[phase];
         if (r->o->json)
@@ -176,5 +176,4 @@ void mr__idle_report(const struct run *r, const struct sched_facts *facts, struc
     } else if (advice.n) {
         buf_printf(summary, "; %.*s", (int)advice.n, advice.p);
     }
-    buf_free(&advice);
 }

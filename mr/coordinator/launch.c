@@ -204,10 +204,9 @@ static void take_line(struct launch *l, struct process *p, const char *line)
 
 static void end_line(struct launch *l, struct process *p)
 {
-    char *line = mr__str(text_trim(buf_slice(&p->line)));
+    SCOPED_TEXT line = mr__str(text_trim(buf_slice(&p->line)));
     take_line(l, p, line);
     buf_clear(&p->line);
-    free(line);
 }
 
 static void read_output(struct launch *l, struct process *p)
@@ -232,9 +231,9 @@ static void report_end(struct launch *l, struct process *p, int status)
 {
     p->submitted = !p->host && status == 0 && !p->ready && !p->complained;
     if (p->complained || p->submitted || (status == 0 && p->ready)) return;
-    char *how = p->last_line          ? str_printf("%s", p->last_line)
-                : WIFSIGNALED(status) ? str_printf("it was killed by signal %d", WTERMSIG(status))
-                                      : str_printf("it exited with status %d", WEXITSTATUS(status));
+    SCOPED_TEXT how = p->last_line          ? str_printf("%s", p->last_line)
+                      : WIFSIGNALED(status) ? str_printf("it was killed by signal %d", WTERMSIG(status))
+                                            : str_printf("it exited with status %d", WEXITSTATUS(status));
     if (p->host && p->first_failure && !p->ready)
         report(l, str_printf("host %s: cannot start workers: %s (its other names, such as %s, failed too)",
                              p->host->names[0], p->first_failure, host_name(p)));
@@ -243,7 +242,6 @@ static void report_end(struct launch *l, struct process *p, int status)
                              p->ready ? "its workers were lost" : "cannot start workers", how));
     else
         report(l, str_printf("the launcher failed: %s", how));
-    free(how);
 }
 
 /* Starts ssh again with the next name of the host. Returns false if the login did not fail or there is no such name. */

@@ -1,9 +1,7 @@
 /* launch_command.c - the command lines that start workers elsewhere (launch.h). */
 #include <stdlib.h>
 
-#include "base/version.h"
 #include "mr/coordinator/launch.h"
-#include "mr/plan/state/address.h"
 #include "mr/job/launched.h"
 #include "mr/util.h"
 
@@ -21,8 +19,8 @@ static void put_word(struct buf *b, const char *word)
 static char *worker_script(const struct launch_job *job, uint32_t slots, bool uses_stdin)
 {
     struct buf b = {0};
-    char *program = realpath("/proc/self/exe", NULL), *slots_text = str_printf("%u", slots);
-    char *workdir = job->workdir ? file_absolute(job->workdir) : NULL;
+    SCOPED_TEXT program = realpath("/proc/self/exe", NULL), slots_text = str_printf("%u", slots);
+    SCOPED_TEXT workdir = job->workdir ? file_absolute(job->workdir) : NULL;
     const char *arguments[LAUNCHED_ARGUMENTS] = {
         [LAUNCHED_JOB] = job->directory,     [LAUNCHED_SLOTS] = slots_text, [LAUNCHED_WORKDIR] = workdir,
         [LAUNCHED_IDENTITY] = job->identity, [LAUNCHED_INPUT] = job->input, [LAUNCHED_STDIN] = uses_stdin ? "1" : NULL,
@@ -36,9 +34,6 @@ static char *worker_script(const struct launch_job *job, uint32_t slots, bool us
     for (unsigned i = 0; i < LAUNCHED_ARGUMENTS; i++) put_word(&b, arguments[i]);
     buf_printf(&b, "; fi; problem=\"$program is another release ($(\"$program\" --version 2>&1 </dev/null))\"; done; "
                    "echo \"" MR_REPORT_PREFIX "$(uname -n): $problem; install quorumfs " QFS_VERSION " there\" >&2");
-    free(program);
-    free(slots_text);
-    free(workdir);
     return (char *)b.p;
 }
 
@@ -53,8 +48,8 @@ static char **copy_words(const char *const *words)
 
 char **mr__command_for_host(const struct mr_host *host, unsigned name, const struct launch_job *job)
 {
-    struct buf remote = {0};
-    char *script = job->directory ? worker_script(job, host->slots, true) : str_printf("%s", count_script);
+    SCOPED_BUF remote = {0};
+    SCOPED_TEXT script = job->directory ? worker_script(job, host->slots, true) : str_printf("%s", count_script);
     buf_printf(&remote, "exec sh -c");
     put_word(&remote, script);
     put_u8(&remote, 0);
@@ -79,19 +74,15 @@ char **mr__command_for_host(const struct mr_host *host, unsigned name, const str
                                  NULL};
     const char *directly[] = {"/bin/sh", "-c", script, NULL};
     char **argv = copy_words(mr_names_this_machine(host->names[name]) ? directly : through_ssh);
-    buf_free(&remote);
-    free(script);
     return argv;
 }
 
 char **mr__command_for_launcher(const char *launcher, const struct launch_job *job)
 {
     /* If the coordinator dies, only this shell gets SIGTERM. It passes the signal on to its process group. */
-    char *wrapper = str_printf("trap 'trap - TERM; kill 0' TERM; { %s \"$@\"\n} & wait $!", launcher);
-    char *script = worker_script(job, 1, false);
+    SCOPED_TEXT wrapper = str_printf("trap 'trap - TERM; kill 0' TERM; { %s \"$@\"\n} & wait $!", launcher);
+    SCOPED_TEXT script = worker_script(job, 1, false);
     char **argv = copy_words((const char *[]){"/bin/sh", "-c", wrapper, "sh", "/bin/sh", "-c", script, NULL});
-    free(wrapper);
-    free(script);
     return argv;
 }
 

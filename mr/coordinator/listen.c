@@ -32,21 +32,18 @@ static void prepare_tls(struct coord *c)
 
 static void invite_workers(struct run *r, const char *listen)
 {
-    char *address = mr__address_public(listen);
-    struct buf word = {0};
+    SCOPED_TEXT address = mr__address_public(listen);
+    SCOPED_BUF word = {0};
     text_shell_quote(&word, address);
     mr__progress_note(&r->progress, "waiting for workers: quorumfs mr worker --coordinator %.*s", (int)word.n, word.p);
-    buf_free(&word);
-    free(address);
 }
 
 static void announce(struct coord *c, const char *listen)
 {
     struct run *r = c->run;
-    struct buf line = {0};
+    SCOPED_BUF line = {0};
     mr__address_line(&line, listen, r->o->listen != NULL, c->host);
     mr__scribe_file(c->scribe, r->place.own, "address", buf_slice(&line));
-    buf_free(&line);
     if (mr__address_is_remote(listen) && !mr__uses_tls(listen) && mr__job_key_fd() < 0 &&
         !mr__launch_started(r->launch))
         mr__progress_note(&r->progress,

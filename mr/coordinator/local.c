@@ -11,7 +11,6 @@
 #include <unistd.h>
 
 #include "mr/coordinator/coord.h"
-#include "mr/coordinator/output.h"
 #include "mr/coordinator/retreat.h"
 #include "mr/plan/state/address.h"
 #include "mr/util.h"
@@ -94,7 +93,6 @@ static void finish(struct local *l)
 
 static void give_up(struct local *l, const struct sched_effect *e)
 {
-    uint32_t attempts = l->run->o->attempts ? l->run->o->attempts : MR_ATTEMPTS_DEFAULT;
     l->over = true;
     check(l->result);
     if (mr__jobdir_mine(&l->run->place) == -ESTALE) {
@@ -103,7 +101,7 @@ static void give_up(struct local *l, const struct sched_effect *e)
     }
     mr__run_note_failed_task(l->run, l->result);
     mr__notices_drop_failures(&l->run->progress.notices);
-    mr__report(&l->run->why, l->run->o, &l->run->job, &l->run->plan, l->result, attempts, NULL);
+    mr__report(&l->run->why, l->run->o, &l->run->job, &l->run->plan, l->result, mr__run_attempts(l->run), NULL);
     if (mr__retreat_may_help(l->run, e->phase)) mr__retreat_after(l->run, e->task);
 }
 

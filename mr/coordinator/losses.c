@@ -27,13 +27,11 @@ struct originals {
 /* Two mounts of one cluster have different devices, so the ctime stands in for the device. */
 static bool lies_in(struct slice directory, const struct stat *output)
 {
-    char *given = mr__str(directory), *path = realpath(given, NULL);
+    SCOPED_TEXT given = mr__str(directory), path = realpath(given, NULL);
     bool inside = false;
     for (struct stat st; path && !inside && stat(path, &st) == 0; *strrchr(path, '/') = 0)
         inside = st.st_ino == output->st_ino &&
                  (st.st_dev == output->st_dev || mr__input_stamp(&st) == mr__input_stamp(output));
-    free(path);
-    free(given);
     return inside;
 }
 
@@ -63,10 +61,9 @@ static struct slice entry_key(struct originals *o, const char *path, const struc
     struct slice parent = mr__parent(path);
     uint64_t inode;
     if (!mr__name_get(o->directories, parent, &inode)) {
-        char *directory = mr__str(parent);
+        SCOPED_TEXT directory = mr__str(parent);
         inode = mr__jobdir_inode(directory, ".");
         mr__name_put(o->directories, parent, inode);
-        free(directory);
     }
     buf_clear(&o->key);
     put_u64(&o->key, inode);
@@ -181,7 +178,7 @@ static bool has_no_entry(const char *directory)
 
 int mr__losses_check_mounts(const struct run *r, const char *output, struct buf *why)
 {
-    struct buf unused = {0};
+    SCOPED_BUF unused = {0};
     char **roots = mr__string_vector(buf_slice(&r->plan.empty_roots)), **root = roots;
     while (*root && !has_no_entry(*root)) root++;
     int rc = *root && !mr__maps_are_final(&r->job) ? mr__losses_check_results(r, output, NULL, &unused) : 0;
@@ -191,7 +188,6 @@ int mr__losses_check_mounts(const struct run *r, const char *output, struct buf 
                    "mounted, or leave it out of --input",
                    output, *root);
     free(roots);
-    buf_free(&unused);
     return rc;
 }
 
@@ -218,13 +214,11 @@ static int keep_if_skipped(void *arg, const struct mr_result *old)
     if (S_ISDIR(old->st->st_mode) || mr__belongs_to_a_job(old->name) || mr__jobdir_inode(k->fresh, old->name)) return 0;
     while (*input && !may_come_from(old->name, *input)) input++;
     if (!*input) return 0;
-    char *path = str_printf("%s/%s", k->directory, old->name), *parent = mr__str(mr__parent(path));
+    SCOPED_TEXT path = str_printf("%s/%s", k->directory, old->name), parent = mr__str(mr__parent(path));
     int rc = file_make_directories(parent, S_IRWXU, S_IRWXU); /* The output may be private. */
     if (rc == 0) rc = mr__output_link(old->path, path);
     if (rc == 0 || rc == -EEXIST) rc = file_sync_directory(parent);
     k->any = true;
-    free(parent);
-    free(path);
     return rc;
 }
 

@@ -12,13 +12,11 @@
 
 static void note_host(struct buf *hosts, const char *host)
 {
-    struct buf all = {0}, one = {0};
+    SCOPED_BUF all = {0}, one = {0};
     buf_printf(&all, ", %.*s,", (int)hosts->n, hosts->n ? (const char *)hosts->p : "");
     buf_printf(&one, ", %s,", host);
     if (hosts->n < HOSTS_BYTES && !memmem(all.p, all.n, one.p, one.n))
         buf_printf(hosts, "%s%s", hosts->n ? ", " : "", host);
-    buf_free(&all);
-    buf_free(&one);
 }
 
 void mr__notices_failure(struct notices *n, const struct task_result *result, const char *host)

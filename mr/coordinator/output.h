@@ -8,8 +8,6 @@
 
 /* Refuses an output that exists, unless `replace`. 0 or a negative error and `why`. */
 int mr__output_check(const char *path, bool replace, struct buf *why);
-/* Returns the absolute path without a final slash. The caller frees it. */
-char *mr__output_path(const char *output);
 /* Refuses to let --replace move a volume or a mount point. Without `force`, it also refuses a directory that is neither
  * empty nor just the output of a job. */
 int mr__output_replaceable(const char *path, bool force, struct buf *why);

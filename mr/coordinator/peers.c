@@ -39,10 +39,9 @@ static char *complete_addr(const struct conn *conn, char *addr)
 
 static void refuse(struct peer *p, uint8_t type, const char *why)
 {
-    struct buf b = {0};
+    SCOPED_BUF b = {0};
     buf_printf(&b, "%s", why);
     mr__coord_send(p, type, &b);
-    buf_free(&b);
     p->dismissed = true;
     conn_close(p->conn);
 }
@@ -55,7 +54,7 @@ static bool is_private(const struct coord *c) { return address_is_local(c->addr)
 static void welcome(struct peer *p)
 {
     const struct job *job = &p->c->run->job;
-    struct buf b = {0};
+    SCOPED_BUF b = {0};
     if (is_private(p->c) && mr__job_has_user_code(job)) {
         mr__environment_export(&b);
         mr__coord_send(p, MR_ENVIRONMENT, &b);
@@ -66,16 +65,14 @@ static void welcome(struct peer *p)
     mr__coord_send(p, MR_WELCOME, &b);
     buf_clear(&b);
     if (p->c->state == LEAVING) mr__coord_send(p, MR_BYE, &b);
-    buf_free(&b);
 }
 
 static void ask_for_site(struct peer *p)
 {
-    struct buf b = {0};
+    SCOPED_BUF b = {0};
     put_slice16(&b, slice_str(mr__sites_input(p->c)));
     mr__coord_send(p, MR_LOCATE, &b);
     p->owes_site = true;
-    buf_free(&b);
 }
 
 /* A worker that was not sent the environment uses its own, which must agree with that of the other workers. These have
@@ -106,22 +103,19 @@ static void take_digest(struct peer *p, struct environment_digest digest)
 
 static void take_unfit(struct peer *p, struct slice problem)
 {
-    char *text = str_printf("%.*s; give every host the same file, or pass it with --file",
-                            (int)min_u64(problem.n, TEXT_MAX), problem.p);
+    SCOPED_TEXT text = str_printf("%.*s; give every host the same file, or pass it with --file",
+                                  (int)min_u64(problem.n, TEXT_MAX), problem.p);
     mr__warn(&p->c->run->plan.warnings, "host %s was refused: %s", p->name, text);
     mr__progress_new_warnings(&p->c->run->progress);
     mr__peer_dismiss(p, text);
-    free(text);
 }
 
 static int take_blocked(struct peer *p, struct slice payload)
 {
     struct reader r = reader_of(payload);
     uint32_t target = get_u32(&r);
-    char *address = get_text(&r), *error = get_text(&r);
+    SCOPED_TEXT address = get_text(&r), error = get_text(&r);
     if (reader_done(&r)) mr__reach_blocked(p, target, address, error);
-    free(address);
-    free(error);
     return reader_done(&r) ? 0 : -EBADMSG;
 }
 
@@ -179,9 +173,8 @@ static void keep_stderr(struct coord *c, const struct sched_event *e, const stru
     char name[64];
     if (r->err.n == 0 || c->state != WORKING || !sched_runs(c->sched, e)) return;
     snprintf(name, sizeof name, MR_LOG_NAME, r->phase == SCHED_MAP ? "map" : "reduce", r->no, r->attempt);
-    char *dir = str_printf("%s/stderr", c->run->place.path);
+    SCOPED_TEXT dir = str_printf("%s/stderr", c->run->place.path);
     mr__scribe_file(c->scribe, dir, name, buf_slice(&r->err));
-    free(dir);
 }
 
 static struct sched_event event_of(const struct peer *p, const struct task_result *r)
@@ -339,7 +332,7 @@ static int take_adopted(struct peer *p, struct slice payload)
 {
     struct coord *c = p->c;
     struct reader in = reader_of(payload);
-    char *dir = get_dir(&in);
+    SCOPED_TEXT dir = get_dir(&in);
     int rc = reader_done(&in) ? 0 : -EBADMSG;
 
     list_for_each(it, &c->homes)
@@ -353,7 +346,6 @@ static int take_adopted(struct peer *p, struct slice payload)
             mr__home_abandon(c, h);
         break;
     }
-    free(dir);
     return rc;
 }
 

@@ -118,6 +118,28 @@ static bool has_pipeline(const struct job *j)
     return strchr(j->map, '|') || strchr(j->reduce, '|') || (j->combine && strchr(j->combine, '|'));
 }
 
+static void announce(struct progress *p, const char *id, size_t files, uint64_t bytes)
+{
+    struct buf b = {0};
+    if (p->json) {
+        put_event(&b, p, "start");
+        buf_printf(&b, ", \"job\": \"%s\", \"files\": %zu, \"bytes\": %llu, \"map_tasks\": %u, \"reduce_tasks\": %u",
+                   id, files, (unsigned long long)bytes, p->maps, p->reduces);
+        mr__json_name(&b, "directory", p->directory);
+        buf_printf(&b, "}\n");
+        print(1, &b);
+    } else if (p->each) {
+        mr__progress_note(p, "job %s: %zu file%s, %s; %s", id, files, s_of(files),
+                          mr__size_text((double)bytes).text, p->directory);
+    } else {
+        put_stage(&b, p, ", ");
+        buf_printf(&b, "job %s: %zu file%s, %s, %u map and %u reduce task%s; %s\n", id, files,
+                   s_of(files), mr__size_text((double)bytes).text, p->maps, p->reduces,
+                   s_of(p->reduces), p->directory);
+        print(2, &b);
+    }
+}
+
 void mr__progress_begin(struct progress *p, const struct run *r)
 {
     const struct plan *plan = &r->plan;
@@ -143,29 +165,7 @@ void mr__progress_begin(struct progress *p, const struct run *r)
         p->kept_files++;
         p->kept_bytes += plan->files[i].size;
     }
-    mr__progress_announce(p, r->job.id, plan->files_n, plan->bytes);
-}
-
-void mr__progress_announce(struct progress *p, const char *id, size_t files, uint64_t bytes)
-{
-    struct buf b = {0};
-    if (p->json) {
-        put_event(&b, p, "start");
-        buf_printf(&b, ", \"job\": \"%s\", \"files\": %zu, \"bytes\": %llu, \"map_tasks\": %u, \"reduce_tasks\": %u",
-                   id, files, (unsigned long long)bytes, p->maps, p->reduces);
-        mr__json_name(&b, "directory", p->directory);
-        buf_printf(&b, "}\n");
-        print(1, &b);
-    } else if (p->each) {
-        mr__progress_note(p, "job %s: %zu file%s, %s; %s", id, files, s_of(files),
-                          mr__size_text((double)bytes).text, p->directory);
-    } else {
-        put_stage(&b, p, ", ");
-        buf_printf(&b, "job %s: %zu file%s, %s, %u map and %u reduce task%s; %s\n", id, files,
-                   s_of(files), mr__size_text((double)bytes).text, p->maps, p->reduces,
-                   s_of(p->reduces), p->directory);
-        print(2, &b);
-    }
+    announce(p, r->job.id, plan->files_n, plan->bytes);
 }
 
 void mr__progress_bytes(struct progress *p, uint64_t bytes) { p->bytes += bytes; }
@@ -360,8 +360,7 @@ static void print_excerpts(struct progress *p)
 
 static void put_update(struct buf *b, const struct progress *p)
 {
-    unsigned long long unchanged = p->plan->unchanged_n, deleted = 0;
-    for (size_t at = 0; at < p->plan->deleted.n; at++) deleted += p->plan->deleted.p[at] == 0;
+    unsigned long long unchanged = p->plan->unchanged_n, deleted = mr__count(buf_slice(&p->plan->deleted), 0);
     if (p->json) {
         buf_printf(b, ", \"unchanged_files\": %llu, \"deleted_inputs\": %llu", unchanged, deleted);
         return;
@@ -522,13 +521,9 @@ static void put_stderr(struct buf *b, struct slice err)
         return;
     }
     buf_printf(b, "\n  its stderr ends with:");
-    while (err.n) {
-        const uint8_t *lf = memchr(err.p, '\n', err.n);
-        size_t n = lf ? (size_t)(lf - err.p) : err.n;
+    for (size_t n; err.n; err = slice_after(err, min_u64(n + 1, err.n))) {
         buf_printf(b, "\n    | ");
-        put_bytes(b, slice_sub(err, 0, n));
-        n += lf != NULL;
-        err = slice_sub(err, n, err.n - n);
+        put_bytes(b, slice_of(err.p, n = mr__find(err, '\n')));
     }
 }
 

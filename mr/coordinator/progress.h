@@ -49,8 +49,6 @@ void mr__progress_warnings(struct progress *p);
 /* Prints only those of a kind that was not printed before. */
 void mr__progress_new_warnings(struct progress *p);
 void mr__progress_begin(struct progress *p, const struct run *r);
-/* Prints the first line of a job. */
-void mr__progress_announce(struct progress *p, const char *id, size_t files, uint64_t bytes);
 void mr__progress_bytes(struct progress *p, uint64_t bytes);
 /* Call it often; it prints when it is time. */
 void mr__progress_show(struct progress *p, const struct sched_facts *f);

@@ -15,10 +15,8 @@ bool mr__publication_has_named_files(const struct run *r, uint32_t task)
 {
     struct mr_tally tally, reported = mr__named_files_reported(&r->of_reduces[task]);
     if (reported.files == 0) return true;
-    char *directory = mr__publication_directory(r, task);
-    bool kept = mr__results_walk(directory, NULL, NULL, &tally) == 0 && mr__results_complete(&tally, reported);
-    free(directory);
-    return kept;
+    SCOPED_TEXT directory = mr__publication_directory(r, task);
+    return mr__results_walk(directory, NULL, NULL, &tally) == 0 && mr__results_complete(&tally, reported);
 }
 
 /* The tasks are the map tasks of `mr each`, and otherwise the reduce tasks. */
@@ -45,9 +43,8 @@ static void put_producer(const struct run *r, uint32_t task, struct buf *out)
 static void put_earlier_producer(const struct publication *p, const char *name, struct buf *out)
 {
     for (uint32_t task = 0; task < p->task; task++) {
-        char *directory = mr__publication_directory(p->run, task);
+        SCOPED_TEXT directory = mr__publication_directory(p->run, task);
         bool found = mr__jobdir_inode(directory, name) != 0;
-        free(directory);
         if (!found) continue;
         put_producer(p->run, task, out);
         return;
@@ -83,7 +80,7 @@ int mr__publication_walk(const struct run *r, uint32_t task, struct mr_publicati
         reported = each ? mr__results_reported(&r->of_maps[task]) : mr__named_files_reported(&r->of_reduces[task]);
     if (each ? r->of_maps[task].built_in[MR_SKIPPED] : !reported.files) return 0;
     if (!w->attempts.st_mode && stat(r->place.attempts, &w->attempts) < 0) return -errno;
-    char *directory = mr__publication_directory(r, task);
+    SCOPED_TEXT directory = mr__publication_directory(r, task);
     int rc = mr__results_walk(directory, adopt_and_visit, w, &tally);
     if (rc == -ENOENT || (rc == 0 && !mr__results_complete(&tally, reported))) {
         buf_printf(why, "the results of ");
@@ -92,7 +89,6 @@ int mr__publication_walk(const struct run *r, uint32_t task, struct mr_publicati
         rc = -EIO;
     }
     w->checksum += tally.checksum;
-    free(directory);
     return rc;
 }
 

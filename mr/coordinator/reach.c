@@ -5,12 +5,10 @@
  * remains, and the job finishes even if no two machines can connect.
  *
  * If a firewall blocks both directions, merely repeating that machine's map tasks elsewhere would never end. */
-#include <stdlib.h>
 
 #include "mr/coordinator/state.h"
 #include "mr/job/msg.h"
 #include "mr/job/warning.h"
-#include "mr/util.h"
 
 #define RECENT_NS (10 * NS_PER_S) /* longer than a probe */
 #define BLOCKED   "other hosts cannot connect to this one; open the job's ports (--ports) in its firewall"

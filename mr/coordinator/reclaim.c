@@ -20,22 +20,19 @@
 
 /* ---- space ---- */
 
-static uint64_t free_bytes(const char *output)
+uint64_t mr__reclaim_free_bytes(const char *output)
 {
-    char *parent = mr__str(mr__parent(output));
+    SCOPED_TEXT parent = mr__str(mr__parent(output));
     struct statvfs fs;
     bool known = statvfs(parent, &fs) == 0 && fs.f_blocks;
-    free(parent);
     return known ? (uint64_t)fs.f_bavail * fs.f_frsize : UINT64_MAX;
 }
-
-uint64_t mr__reclaim_begin(const char *output) { return free_bytes(output); }
 
 void mr__reclaim_await(const char *output, uint64_t before, uint64_t bytes)
 {
     uint64_t deadline = mr__now() + AWAIT_NS;
     if (bytes < AWAITED_BYTES_MIN || before == UINT64_MAX) return;
-    while (free_bytes(output) < before + bytes - bytes / 8 && mr__now() < deadline) usleep(AWAIT_PAUSE_US);
+    while (mr__reclaim_free_bytes(output) < before + bytes - bytes / 8 && mr__now() < deadline) usleep(AWAIT_PAUSE_US);
 }
 
 static char *read_last(const char *path, const char *name)
@@ -48,21 +45,17 @@ static char *read_last(const char *path, const char *name)
 /* A coordinator whose disk is full may have recorded only the message. */
 static void note_lack_of_space(void *lacked, const char *path)
 {
-    char *cause = read_last(path, MR_CAUSE_FILE), *why = cause ? NULL : read_last(path, "failed");
+    SCOPED_TEXT cause = read_last(path, MR_CAUSE_FILE), why = cause ? NULL : read_last(path, "failed");
     *(bool *)lacked |= cause ? strcmp(cause, MR_CAUSE_SPACE) == 0 : why && mr__space_named_in(slice_str(why));
-    free(cause);
-    free(why);
 }
 
 bool mr__reclaim_is_needed(const char *output, uint64_t bytes)
 {
-    char *parent = mr__str(mr__parent(output));
-    struct buf unused = {0};
-    bool needed = free_bytes(output) < bytes;
+    SCOPED_TEXT parent = mr__str(mr__parent(output));
+    SCOPED_BUF unused = {0};
+    bool needed = mr__reclaim_free_bytes(output) < bytes;
     mr__jobdir_each_stopped(output, note_lack_of_space, &needed);
     needed = needed || mr__space_check(parent, 0, &unused) < 0;
-    buf_free(&unused);
-    free(parent);
     return needed;
 }
 
@@ -99,10 +92,8 @@ static char *changed_input_of_job(const char *path)
 
 static char *changed_input(const char *path)
 {
-    char *job = mr__chain_is(path) ? mr__chain_job(path) : str_printf("%s", path);
-    char *changed = job ? changed_input_of_job(job) : NULL;
-    free(job);
-    return changed;
+    SCOPED_TEXT job = mr__chain_is(path) ? mr__chain_job(path) : str_printf("%s", path);
+    return job ? changed_input_of_job(job) : NULL;
 }
 
 struct reclaiming {
@@ -119,7 +110,7 @@ static void reclaim_run(void *arg, const char *path)
         c->has_each = true;
         return;
     }
-    char *changed = c->discards_all ? NULL : changed_input(path);
+    SCOPED_TEXT changed = c->discards_all ? NULL : changed_input(path);
     mr__results_walk(path, NULL, NULL, &tally);
     if ((changed || c->discards_all) && mr__jobdir_discard(path, c->workdir)) {
         c->freed_bytes += tally.bytes;
@@ -132,13 +123,12 @@ static void reclaim_run(void *arg, const char *path)
         c->kept_n++;
         c->kept_bytes += tally.bytes;
     }
-    free(changed);
 }
 
 bool mr__reclaim_runs(const char *output, const char *workdir)
 {
     struct reclaiming c = {.workdir = workdir};
-    uint64_t before = mr__reclaim_begin(output);
+    uint64_t before = mr__reclaim_free_bytes(output);
     bool lacked = false;
     mr__jobdir_each_stopped(output, note_lack_of_space, &lacked); /* The run that says so may be the first to go. */
     mr__jobdir_each_stopped(output, reclaim_run, &c);

@@ -15,7 +15,7 @@ bool mr__reclaim_runs(const char *output, const char *workdir);
 
 /* A mount frees a deleted file only later. The first function notes the free space beside the output. The second waits
  * a few seconds at most, until it has grown by about `bytes`. */
-uint64_t mr__reclaim_begin(const char *output);
+uint64_t mr__reclaim_free_bytes(const char *output);
 void mr__reclaim_await(const char *output, uint64_t before, uint64_t bytes);
 
 /* A coordinator that fails writes this file beside `failed`, with one of the two words. */

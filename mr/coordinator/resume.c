@@ -22,22 +22,20 @@
 #include "mr/worker/estate.h"
 #include "mr/plan/state/journal.h"
 #include "mr/coordinator/standby.h"
-#include "mr/shuffle/fold.h"
 #include "mr/task/piece.h"
 #include "mr/util.h"
 #include "mr/coordinator/kind.h"
 #include "mr/coordinator/publication.h"
-#include "mr/worker/workdir.h"
+#include "mr/plan/state/workdir.h"
 
 /* ---- the description ---- */
 
 static int read_description(struct run *r, const char *path, struct jobfile *f)
 {
-    char *name = str_printf("%s/job", path);
     struct chainfile chain = {0};
     struct job_look look;
-    struct buf b = {0};
-    int rc = file_read(name, MR_JOBFILE_MAX, &b);
+    SCOPED_BUF b = {0};
+    int rc = mr__description_read(path, &b);
 
     if (rc == 0 && mr__chainfile_is(buf_slice(&b)))
         rc = mr__chainfile_decode(buf_slice(&b), &chain); /* it was none that could be read */
@@ -56,10 +54,8 @@ static int read_description(struct run *r, const char *path, struct jobfile *f)
                    "that release, or remove it and its finished files with mr cancel and start it again",
                    path);
     else if (rc < 0)
-        buf_printf(&r->why, "cannot read the job's description %s: %s", name, err_text(rc));
+        buf_printf(&r->why, "cannot read the job's description %s/job: %s", path, err_text(rc));
     mr__chainfile_free(&chain);
-    buf_free(&b);
-    free(name);
     return rc;
 }
 

@@ -4,7 +4,6 @@
  * no takeover. */
 #include "mr/coordinator/standby.h"
 
-#include <stdlib.h>
 #include <time.h>
 
 #include "mr/plan/state/owner.h"

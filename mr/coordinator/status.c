@@ -21,15 +21,11 @@ struct report {
 
 static char *own_file(const char *path, uint32_t epoch, const char *name)
 {
-    char *file = str_printf("%s/epoch-%u/%s", path, epoch, name);
-    struct buf b = {0};
+    SCOPED_TEXT file = str_printf("%s/epoch-%u/%s", path, epoch, name);
+    SCOPED_BUF b = {0};
     int rc = file_read(file, FILE_MAX, &b);
     while (b.n && b.p[b.n - 1] == '\n') b.n--;
-    put_u8(&b, 0);
-    free(file);
-    if (rc == 0 && b.n > 1) return (char *)b.p;
-    buf_free(&b);
-    return NULL;
+    return rc == 0 && b.n ? mr__str(buf_slice(&b)) : NULL;
 }
 
 static bool is_silent(const char *path, uint32_t epoch)

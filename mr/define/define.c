@@ -181,16 +181,6 @@ static void adapt_format(const struct mr_app *app, const struct mr_options *o, s
     if (o->partition == MR_PARTITION_DEFAULT && app->partition) f->partition = (enum mr_partition)app->partition;
 }
 
-static bool is_word_of(const char *words, struct slice word)
-{
-    while (*words) {
-        size_t n = strcspn(words, " ");
-        if (slice_eq(slice_of(words, n), word)) return true;
-        words += n + strspn(words + n, " ");
-    }
-    return false;
-}
-
 static void put_params(struct buf *b, const char *program, const char *params)
 {
     if (*params) buf_printf(b, "; %s has ", program);
@@ -208,9 +198,9 @@ static int check_params(const struct job *j, const struct programs *p, struct bu
     if (!map || !reduce || !mr__program_params(&p->combine)) return 0;
     for (size_t i = 0; i < j->format.params_n; i++) {
         const char *param = j->format.params[i];
-        struct slice name = slice_of(param, strcspn(param, "="));
-        if (is_word_of(map, name) || is_word_of(reduce, name)) continue;
-        buf_printf(why, "no program of this job has a parameter '%.*s' (--set)", (int)name.n, name.p);
+        SCOPED_TEXT name = mr__str(slice_of(param, strcspn(param, "=")));
+        if (text_word_position(map, name) >= 0 || text_word_position(reduce, name) >= 0) continue;
+        buf_printf(why, "no program of this job has a parameter '%s' (--set)", name);
         put_params(why, j->map, map);
         if (strcmp(j->map, j->reduce) != 0) put_params(why, j->reduce, reduce);
         return -EINVAL;
@@ -240,8 +230,7 @@ static int make_resolved(const struct mr_options *o, const struct mr_settings *s
 
     *out = (struct job){0};
     if (rc == 0) rc = mr__shipped_make(s, &shipping.files, why);
-    if (rc == 0)
-        rc = mr__shipped_open_program(&shipping, o->map, s && s->command ? PROGRAM_EACH : PROGRAM_MAP, &map, why);
+    if (rc == 0) rc = mr__shipped_open_program(&shipping, o->map, s->command ? PROGRAM_EACH : PROGRAM_MAP, &map, why);
     if (rc == 0) rc = mr__format_make(o, &format, why);
     if (rc < 0) {
         mr__program_close(&map);
@@ -264,10 +253,10 @@ static int make_resolved(const struct mr_options *o, const struct mr_settings *s
     };
     mr__program_close(&map);
     rc = mr__programs_open(out, &p, why);
-    if (rc == 0) rc = apply_settings(out, s ? s : &(struct mr_settings){0}, &p, why);
+    if (rc == 0) rc = apply_settings(out, s, &p, why);
     out->format.table.layout.finds_separator = !o->separator;
-    if (rc == 0 && s) rc = mr__join_define(&out->format, s, why);
-    if (rc == 0) rc = mr__query_define(out, s ? s : &(struct mr_settings){0}, why);
+    if (rc == 0) rc = mr__join_define(&out->format, s, why);
+    if (rc == 0) rc = mr__query_define(out, s, why);
     if (rc == 0) rc = mr__job_set_limits(out, o, why);
     if (rc == 0) rc = check_params(out, &p, why);
     if (rc == 0) rc = mr__job_validate(out, o, &p, why);
@@ -288,5 +277,5 @@ int mr__job_make(const struct mr_options *o, const struct mr_settings *s, struct
     resolved.reduce = mr__program_resolve(o->reduce, settings->files, settings->files_n);
     int rc = mr__join_resolve(&resolved, settings, why);
     if (rc == 0) rc = mr__query_resolve(&resolved, settings, why);
-    return rc < 0 ? rc : make_resolved(&resolved, s, out, why);
+    return rc < 0 ? rc : make_resolved(&resolved, settings, out, why);
 }

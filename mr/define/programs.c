@@ -54,22 +54,15 @@ static int take_app(const struct mr_app *app, enum program_role role, const char
 
 static int open_shared(const char *text, enum program_role role, struct program *out, struct buf *why)
 {
-    char *path = file_absolute(text);
+    SCOPED_TEXT path = file_absolute(text);
     const struct mr_app *app = NULL;
     int rc = -EINVAL;
-
     if (access(path, R_OK) < 0) {
         rc = -errno;
         buf_printf(why, "cannot read the shared object %s: %s", text, err_text(rc));
-        goto out;
-    }
-    out->shared = dlopen(path, RTLD_NOW | RTLD_LOCAL);
-    if (!out->shared) {
+    } else if (!(out->shared = dlopen(path, RTLD_NOW | RTLD_LOCAL))) {
         buf_printf(why, "cannot load the shared object %s: %s", text, dlerror());
-        goto out;
-    }
-    app = dlsym(out->shared, "mr_application");
-    if (!app) {
+    } else if (!(app = dlsym(out->shared, "mr_application"))) {
         buf_printf(why, "%s exports no mr_application (see mr.h)", text);
     } else if (app->abi != MR_ABI) {
         buf_printf(why, "%s was built for version %u of mr.h, but this program has version %u", text, app->abi, MR_ABI);
@@ -78,23 +71,17 @@ static int open_shared(const char *text, enum program_role role, struct program 
     } else {
         rc = take_app(app, role, text, out, why);
     }
-out:
     if (rc < 0) mr__program_close(out);
-    free(path);
     return rc;
 }
 
 /* Words that the shell itself knows how to run. */
 static bool shell_knows(const char *word)
 {
-    static const char *const words[] = {".",       ":",     "[",     "alias",  "case",  "cd",   "command", "echo",
-                                        "eval",    "exec",  "exit",  "export", "false", "for",  "getopts", "hash",
-                                        "if",      "kill",  "local", "printf", "pwd",   "read", "return",  "set",
-                                        "shift",   "test",  "times", "trap",   "true",  "type", "ulimit",  "umask",
-                                        "unalias", "unset", "until", "wait",   "while"};
-    for (size_t i = 0; i < sizeof words / sizeof *words; i++)
-        if (strcmp(word, words[i]) == 0) return true;
-    return false;
+    return text_word_position(". : [ alias case cd command echo eval exec exit export false for getopts hash if kill "
+                              "local printf pwd read return set shift test times trap true type ulimit umask unalias "
+                              "unset until wait while",
+                              word) >= 0;
 }
 
 static int check_command(const char *text, enum program_role role, struct buf *why)
@@ -109,7 +96,7 @@ static int check_command(const char *text, enum program_role role, struct buf *w
         return -EINVAL;
     }
     if (n == 0 || (text[skip + n] && !strchr(" \t\n;|&<>", text[skip + n]))) return 0;
-    char *word = mr__str(slice_of(text + skip, n));
+    SCOPED_TEXT word = mr__str(slice_of(text + skip, n));
     if (strchr(word, '/')) {
         if (stat(word, &st) < 0)
             rc = -errno;
@@ -130,7 +117,6 @@ static int check_command(const char *text, enum program_role role, struct buf *w
                    rc == -EACCES ? "; make it executable with chmod +x" : "");
     else if (strchr(word, '/'))
         rc = mr__script_check(word, why);
-    free(word);
     return rc;
 }
 
@@ -172,10 +158,10 @@ int mr__shipped_open_program(const struct job *j, const char *text, enum program
 {
     if (j->files.count == 0 || mr__program_is_built_in(text)) return mr__program_open(text, role, out, why);
     const char *start = text + strspn(text, " \t");
-    char *word = mr__str(slice_of(start, strcspn(start, " \t\n;|&<>")));
+    SCOPED_TEXT word = mr__str(slice_of(start, strcspn(start, " \t\n;|&<>")));
     bool shared = mr__program_is_shared_object(text);
     const char *name = shared ? basename(word) : word + (strncmp(word, "./", 2) == 0 ? 2 : 0);
-    char *path = mr__shipped_find(j, name);
+    SCOPED_TEXT path = mr__shipped_find(j, name);
     int rc = -ENOENT;
 
     *out = (struct program){0};
@@ -190,8 +176,6 @@ int mr__shipped_open_program(const struct job *j, const char *text, enum program
     } else {
         rc = mr__program_open(text, role, out, why);
     }
-    free(path);
-    free(word);
     return rc;
 }
 

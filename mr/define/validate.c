@@ -132,7 +132,7 @@ static const char *check_map_only(const struct job *j, const struct mr_options *
     return NULL;
 }
 
-bool mr__has_order_params(const struct format *f)
+static bool has_order_params(const struct format *f)
 {
     return mr__format_param(f, "key") || mr__format_param(f, "key-bytes") || mr__format_param(f, "numeric") ||
            mr__format_param(f, "reverse");
@@ -142,7 +142,7 @@ bool mr__has_internal_keys(const struct job *j)
 {
     const struct format *f = &j->format;
     if (f->order.map_only) return false;
-    return f->order.by_mapper ? f->order.keys_n || mr__has_order_params(f) || mr__sorts_groups(f)
+    return f->order.by_mapper ? f->order.keys_n || has_order_params(f) || mr__sorts_groups(f)
                               : strcmp(j->map, "grep") == 0;
 }
 
@@ -179,7 +179,7 @@ static const char *check_order(const struct format *f, const struct programs *p)
         return "the built-in reducer grep works only after the mapper grep; use --app grep";
     if (p->map.app == &mr__app_grep && f->order.keys_n)
         return "grep prints lines in input order; use --sort-key in a second job: --then --app sort";
-    if (reduce == &mr__app_sort && !f->order.by_mapper && mr__has_order_params(f))
+    if (reduce == &mr__app_sort && !f->order.by_mapper && has_order_params(f))
         return "key, key-bytes, numeric and reverse are parameters of sort's mapper; after another mapper, use "
                "--sort-key";
     if (f->order.by_mapper && f->order.keys_n && (mr__format_param(f, "key") || mr__format_param(f, "key-bytes")))

@@ -13,9 +13,6 @@ void mr__job_limit_parts(struct job *j, struct buf *warnings);
 /* Checks a planned job, and warns of settings that may surprise. Returns 0, or an error and `why`. */
 int mr__job_check(const struct job *j, struct buf *warnings, struct buf *why);
 
-/* Returns true if --set gives the application sort another order than that of whole lines. */
-bool mr__has_order_params(const struct format *f);
-
 /* Returns true if the mapper is sort or grep, and its keys serve only to order the lines. */
 bool mr__has_internal_keys(const struct job *j);
 /* For such a job, returns false if each key is a piece of its line. */

@@ -60,7 +60,7 @@ static bool take(struct slice *rest, const char *placeholder)
 
 char **mr__each_expand(const struct job *j, const char *input, const char *output)
 {
-    struct buf words = {0};
+    SCOPED_BUF words = {0};
     for (struct slice rest = buf_slice(&j->command); rest.n;) {
         if (take(&rest, INPUT)) {
             put_bytes(&words, slice_str(input));
@@ -74,7 +74,6 @@ char **mr__each_expand(const struct job *j, const char *input, const char *outpu
         }
     }
     char **vector = mr__string_vector(buf_slice(&words));
-    buf_free(&words);
     return vector;
 }
 
@@ -97,7 +96,7 @@ char *mr_each_mapper(char *const *command)
 
 void mr__each_describe(struct buf *out, const struct job *j, const struct input_file *file, const char *directory)
 {
-    char *output = str_printf("%s/%s", directory, mr__input_result_name(file));
+    SCOPED_TEXT output = str_printf("%s/%s", directory, mr__input_result_name(file));
     char **words = mr__each_expand(j, file->path, output);
     put_quoted(out, words);
     if (!mr__each_names_output(j)) {
@@ -105,7 +104,6 @@ void mr__each_describe(struct buf *out, const struct job *j, const struct input_
         text_shell_quote(out, output);
     }
     free(words);
-    free(output);
 }
 
 /* ---- checks before the job starts ---- */
@@ -204,10 +202,9 @@ static int check_clashes(const struct job *j, struct plan *plan, struct buf *why
         struct slice name = *suffix ? mr__naming_stem(whole) : slice_str(whole);
         uint64_t first;
         if (mr__name_get(seen, name, &first)) {
-            char *clash = str_printf("%s and %s would both produce %.*s%s", plan->files[first].path,
-                                     plan->files[i].path, (int)name.n, name.p, suffix);
+            SCOPED_TEXT clash = str_printf("%s and %s would both produce %.*s%s", plan->files[first].path,
+                                           plan->files[i].path, (int)name.n, name.p, suffix);
             rc = report_clash(j, plan, clash, why);
-            free(clash);
         } else {
             mr__name_put(seen, name, i);
         }

@@ -15,7 +15,7 @@
 
 static void list_commands(const struct run *r, struct buf *out)
 {
-    struct buf command = {0};
+    SCOPED_BUF command = {0};
     char **removals = mr__string_vector(buf_slice(&r->plan.update.removals));
     for (size_t i = 0; removals[i]; i++) {
         buf_printf(out, "# delete ");
@@ -29,7 +29,6 @@ static void list_commands(const struct run *r, struct buf *out)
         text_escape(out, buf_slice(&command), "");
         put_u8(out, '\n');
     }
-    buf_free(&command);
 }
 
 /* A resumed job accepts the file as it is now, because the user may have repaired it. */
@@ -58,11 +57,9 @@ static bool is_kept(const struct run *r, const struct journal_entry *entry, cons
 {
     struct mr_tally tally;
     if (reported->built_in[MR_SKIPPED] || !has_same_input(r, entry)) return false;
-    char *directory = mr__results_directory(r->place.attempts, entry->task, entry->attempt);
-    bool kept = mr__results_walk(directory, NULL, NULL, &tally) == 0 &&
-                mr__results_complete(&tally, mr__results_reported(reported));
-    free(directory);
-    return kept;
+    SCOPED_TEXT directory = mr__results_directory(r->place.attempts, entry->task, entry->attempt);
+    return mr__results_walk(directory, NULL, NULL, &tally) == 0 &&
+           mr__results_complete(&tally, mr__results_reported(reported));
 }
 
 static bool is_since(struct timespec time, struct timespec start)
@@ -75,8 +72,9 @@ static bool is_since(struct timespec time, struct timespec start)
 static bool explain_stray_result(const struct run *r, uint32_t task, struct buf *why)
 {
     const char *input = r->plan.files[task].path, *name = basename(input);
-    char *directory = mr__publication_directory(r, task), *parent = str_printf("%.*s.", (int)(name - input), input);
-    char *path = str_printf("%s/%s", directory, mr__input_result_name(&r->plan.files[task]));
+    SCOPED_TEXT directory = mr__publication_directory(r, task),
+                parent = str_printf("%.*s.", (int)(name - input), input);
+    SCOPED_TEXT path = str_printf("%s/%s", directory, mr__input_result_name(&r->plan.files[task]));
     struct stat result, around, st;
     DIR *d = stat(path, &result) == 0 && stat(parent, &around) == 0 ? opendir(parent) : NULL;
     const struct dirent *e = NULL;
@@ -95,9 +93,6 @@ static bool explain_stray_result(const struct run *r, uint32_t task, struct buf 
             "output file, or make it print the result, as gzip -c does",
             text_show(slice_str(e->d_name)).text, input);
     if (d) closedir(d);
-    free(directory);
-    free(parent);
-    free(path);
     return found;
 }
 

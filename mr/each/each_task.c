@@ -186,11 +186,9 @@ static bool is_own_task(const void *arg, uint32_t task) { return task == ((const
 static void keep_last_copy(const struct attempt *a)
 {
     if (input_state(&a->input) != -ENOENT) return;
-    char *label = str_printf("%s-%u", a->job->id, a->task);
-    char *kept = mr__results_set_aside(a->job->attempts, label, is_own_task, a);
+    SCOPED_TEXT label = str_printf("%s-%u", a->job->id, a->task);
+    SCOPED_TEXT kept = mr__results_set_aside(a->job->attempts, label, is_own_task, a);
     if (kept) buf_printf(a->why, "; the files that its command left are in %s", kept);
-    free(kept);
-    free(label);
 }
 
 /* A command may delete its partial file before it fails, and other tasks free theirs meanwhile. Its input is therefore

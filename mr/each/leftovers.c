@@ -49,14 +49,13 @@ static void note_finished(void *arg, const struct journal_entry *e)
     struct leftover *old = arg;
     if (e->kind != JOURNAL_DONE || e->task >= old->file.plan.files_n) return;
     struct finished *task = &old->tasks[e->task];
-    char *directory = mr__results_directory(old->attempts, e->task, e->attempt);
+    SCOPED_TEXT directory = mr__results_directory(old->attempts, e->task, e->attempt);
     if (access(directory, F_OK) == 0) {
         old->finished_n += !task->exists;
         buf_free(&task->counters);
         *task = (struct finished){.exists = true, .attempt = e->attempt, .digest = e->digest};
         put_bytes(&task->counters, e->counters);
     }
-    free(directory);
 }
 
 static bool are_updates(const struct job *j, const struct leftover *old)
@@ -67,13 +66,11 @@ static bool are_updates(const struct job *j, const struct leftover *old)
 static bool has_stopped(const struct run *r, struct leftover *old)
 {
     if (are_updates(&r->job, old)) return true; /* This one holds the lock. */
-    struct buf unused = {0};
-    char *failed = str_printf("epoch-%u/failed", old->epoch);
+    SCOPED_BUF unused = {0};
+    SCOPED_TEXT failed = str_printf("epoch-%u/failed", old->epoch);
     bool stopped = mr__jobdir_inode(old->path, failed) ||
                    mr__await_turn(old->path, false, old->file.job.beat_ns, &old->epoch, &unused) == TURN_TAKE;
     if (!stopped && !r->place.path) mr__say("another job makes the same output: %s (mr status, mr cancel)", old->path);
-    buf_free(&unused);
-    free(failed);
     return stopped;
 }
 
@@ -110,13 +107,11 @@ static void consider(void *arg, const char *path)
 
 static int for_each_leftover(const struct run *r, const char *output, leftover_fn *visit, void *arg)
 {
-    struct buf unused = {0};
+    SCOPED_BUF unused = {0};
     struct search s = {.run = r, .prefix = mr__jobdir_path(output, "", &unused), .visit = visit, .arg = arg};
-    buf_free(&unused);
     if (!s.prefix) return 0;
-    char *parent = mr__str(mr__parent(s.prefix));
+    SCOPED_TEXT parent = mr__str(mr__parent(s.prefix));
     mr__jobdir_each(parent, consider, &s);
-    free(parent);
     free(s.prefix);
     return s.rc;
 }
@@ -176,10 +171,9 @@ static bool deletes(const struct run *r) { return r->job.update.deletes && !r->p
 static int discard(void *arg, const struct leftover *old)
 {
     const struct run *r = arg;
-    char *kept =
+    SCOPED_TEXT kept =
         deletes(r) ? NULL : mr__results_set_aside(old->attempts, old->file.job.id, lacks_input, &old->file.plan);
     if (kept) mr__say("warning: some inputs of an earlier run are gone, so their results are kept in %s", kept);
-    free(kept);
     mr__jobdir_abolish(old->path, old->epoch);
     return 0;
 }
@@ -309,12 +303,11 @@ static int release_from(void *arg, const struct leftover *old)
     for (uint32_t i = 0; i < old->file.plan.files_n; i++) {
         struct mr_tally tally;
         if (!old->tasks[i].exists || is_worth_keeping(c, old, i)) continue;
-        char *directory = mr__results_directory(old->attempts, i, old->tasks[i].attempt);
+        SCOPED_TEXT directory = mr__results_directory(old->attempts, i, old->tasks[i].attempt);
         if (mr__results_walk(directory, NULL, NULL, &tally) == 0 && file_remove_tree(directory) == 0) {
             c->files += tally.files;
             c->bytes += tally.bytes;
         }
-        free(directory);
     }
     return 0;
 }
@@ -322,7 +315,7 @@ static int release_from(void *arg, const struct leftover *old)
 void mr__leftovers_release(const struct run *r, const char *output)
 {
     struct release c = {.run = r, .tasks = tasks_by_path(&r->plan)};
-    uint64_t before = mr__reclaim_begin(output);
+    uint64_t before = mr__reclaim_free_bytes(output);
     for_each_leftover(r, output, release_from, &c);
     if (c.files)
         mr__say("removed %llu unpublished file%s of earlier runs, because this job needs the space",

@@ -79,18 +79,15 @@ void mr__made_put_restored(struct buf *list, const struct mr_made *made)
 
 bool mr__made_matches(const struct mr_made *made, const struct stat *st)
 {
-    struct buf now = {0}, restored = {0};
+    SCOPED_BUF now = {0}, restored = {0};
     mr__made_put(&now, made->name, st);
     mr__made_put_restored(&restored, made);
-    bool matches = slice_eq(buf_slice(&now), made->encoded) || slice_eq(buf_slice(&now), buf_slice(&restored));
-    buf_free(&now);
-    buf_free(&restored);
-    return matches;
+    return slice_eq(buf_slice(&now), made->encoded) || slice_eq(buf_slice(&now), buf_slice(&restored));
 }
 
 void mr__manifest_put(struct buf *log, const struct mr_manifest_entry *e)
 {
-    struct buf body = {0};
+    SCOPED_BUF body = {0};
     put_name(&body, e->input);
     put_u64(&body, e->stamp);
     put_u64(&body, e->version);
@@ -101,7 +98,6 @@ void mr__manifest_put(struct buf *log, const struct mr_manifest_entry *e)
     if (e->origin.n) put_slice32(&body, e->origin);
     put_u32(log, crc32c(0, body.p, body.n));
     put_slice32(log, buf_slice(&body));
-    buf_free(&body);
 }
 
 static bool get_entry(struct reader *log, struct mr_manifest_entry *e)

@@ -24,15 +24,13 @@ static void put_without(struct buf *out, const regex_t *part, const char *path)
 
 static bool differ_only_in(const char *pattern, const char *then, const char *now)
 {
-    struct buf a = {0}, b = {0};
+    SCOPED_BUF a = {0}, b = {0};
     regex_t part;
     fatal_unless(regcomp(&part, pattern, REG_EXTENDED) == 0, "compile a pattern");
     put_without(&a, &part, then);
     put_without(&b, &part, now);
     bool alike = a.n < strlen(then) && slice_eq(buf_slice(&a), buf_slice(&b));
     regfree(&part);
-    buf_free(&a);
-    buf_free(&b);
     return alike;
 }
 
@@ -41,11 +39,8 @@ static bool is_snapshot_of_quorumfs(const char *path)
 {
     const char *name = strstr(path, "/.snapshots/");
     if (!name) return false;
-    char *top = mr__str(slice_of(path, (size_t)(name - path))), *above = str_printf("%s/..", top);
-    bool is_real = mr__space_is_quorumfs(top) && !mr__space_is_quorumfs(above);
-    free(above);
-    free(top);
-    return is_real;
+    SCOPED_TEXT top = mr__str(slice_of(path, (size_t)(name - path))), above = str_printf("%s/..", top);
+    return mr__space_is_quorumfs(top) && !mr__space_is_quorumfs(above);
 }
 
 static enum mr_series compare_paths(const char *then, const char *now)
@@ -60,9 +55,8 @@ static enum mr_series compare_paths(const char *then, const char *now)
 enum mr_series mr__series_of(const char *then, const char *now)
 {
     enum mr_series series = compare_paths(then, now);
-    char *real = series ? NULL : realpath(now, NULL);
+    SCOPED_TEXT real = series ? NULL : realpath(now, NULL);
     if (real) series = compare_paths(then, real);
-    free(real);
     return series;
 }
 
@@ -70,9 +64,7 @@ bool mr__series_is_live(const char *root, const char *name)
 {
     const char *snapshots = strstr(root, "/.snapshots/");
     if (!snapshots) return false;
-    char *path = str_printf("%.*s%s/%s", (int)(snapshots - root), root,
-                            strchrnul(snapshots + strlen("/.snapshots/"), '/'), name);
-    bool exists = access(path, F_OK) == 0;
-    free(path);
-    return exists;
+    SCOPED_TEXT path = str_printf("%.*s%s/%s", (int)(snapshots - root), root,
+                                  strchrnul(snapshots + strlen("/.snapshots/"), '/'), name);
+    return access(path, F_OK) == 0;
 }

@@ -84,12 +84,11 @@ static struct group *group_of(struct inquiry *q, struct slice origin)
 
 static void move_entry(struct inquiry *q, struct mr_manifest_entry e, const struct mr_origin *now)
 {
-    struct buf origin = {0};
+    SCOPED_BUF origin = {0};
     mr__origin_put(&origin, now);
     bool moved = !slice_eq(e.origin, buf_slice(&origin));
     e.origin = buf_slice(&origin);
     if (moved) mr__manifest_put(q->records, &e);
-    buf_free(&origin);
 }
 
 static void note_found(struct group *g, bool is_unchanged, struct mr_origin now)
@@ -104,10 +103,9 @@ static void sample(const struct inquiry *q, struct group *g, const struct mr_man
                    const struct input_file *file)
 {
     if (g->sampled_n == SAMPLE_FILES || !g->root || mr__plan_has_root(&q->run->plan.roots, g->root)) return;
-    char *earlier = str_printf("%s/%s", g->root, e->input);
+    SCOPED_TEXT earlier = str_printf("%s/%s", g->root, e->input);
     g->sampled_n++;
     g->same_n += mr__input_version(file) == e->version || (file->size && mr__have_same_bytes(earlier, file->path));
-    free(earlier);
 }
 
 static void look_for(struct inquiry *q, const struct mr_manifest_entry *e)
@@ -296,11 +294,9 @@ static void list_removal(struct plan *p, const char *name) { buf_append(&p->upda
 /* Publishing keeps a file that has changed since the job made it. */
 static bool is_removable(const struct run *r, const struct mr_made *made)
 {
-    char *path = str_printf("%s/%s", r->update->output, made->name);
+    SCOPED_TEXT path = str_printf("%s/%s", r->update->output, made->name);
     struct stat st;
-    bool removable = !made->is_directory && lstat(path, &st) == 0 && mr__made_matches(made, &st);
-    free(path);
-    return removable;
+    return !made->is_directory && lstat(path, &st) == 0 && mr__made_matches(made, &st);
 }
 
 /* The results of one input are removed together. */

@@ -88,10 +88,8 @@ bool mr__have_same_bytes(const char *first, const char *second)
 
 bool mr__editor_has_same(struct mr_editor *e, const char *attempt, const char *name)
 {
-    char *source = str_printf("%s/%s", attempt, name);
-    bool same = mr__have_same_bytes(source, target_of(e, name));
-    free(source);
-    return same;
+    SCOPED_TEXT source = str_printf("%s/%s", attempt, name);
+    return mr__have_same_bytes(source, target_of(e, name));
 }
 
 static int install_file(const struct mr_editor *e, const struct mr_result *result, const char *target, struct buf *why)
@@ -108,7 +106,7 @@ static int install_file(const struct mr_editor *e, const struct mr_result *resul
 
 int mr__editor_install(struct mr_editor *e, const char *attempt, const struct mr_made *made, struct buf *why)
 {
-    char *source = str_printf("%s/%s", attempt, made->name);
+    SCOPED_TEXT source = str_printf("%s/%s", attempt, made->name);
     const char *target = begin_change(e, made->name);
     struct stat st, directory;
     const struct mr_result result = {.path = source, .name = made->name, .st = &st, .directory = &directory};
@@ -116,7 +114,6 @@ int mr__editor_install(struct mr_editor *e, const char *attempt, const struct mr
     if (rc == 0)
         rc = made->is_directory ? mr__access_update_directory(&result, target) : install_file(e, &result, target, why);
     if (rc < 0 && why->n == 0) buf_printf(why, "cannot publish %s: %s", target, err_text(rc));
-    free(source);
     return rc;
 }
 
@@ -130,9 +127,8 @@ int mr__editor_remove(struct mr_editor *e, const struct mr_made *made)
 
 int mr__editor_write(struct mr_editor *e, const char *name, struct slice text, struct buf *why)
 {
-    struct buf old = {0};
+    SCOPED_BUF old = {0};
     bool same = file_read(target_of(e, name), text.n, &old) == 0 && slice_eq(buf_slice(&old), text);
-    buf_free(&old);
     if (same) return 0;
     const char *target = begin_change(e, name);
     int rc = mr__write_new(e->job->own, basename(e->temporary), text);

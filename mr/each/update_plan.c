@@ -35,10 +35,8 @@ static bool is_copy_of_result(const struct mr_update *u, const struct omap *resu
     uint64_t size;
     if (!mr__name_get(results, slice_str(name), &size) || size != file->size) return false;
     if (mr__manifest_find(u->manifest, name, &e)) return false;
-    char *result = str_printf("%s/%s", u->output, name);
-    bool same = mr__have_same_bytes(file->path, result);
-    free(result);
-    return same;
+    SCOPED_TEXT result = str_printf("%s/%s", u->output, name);
+    return mr__have_same_bytes(file->path, result);
 }
 
 #define CLOCK_SLACK_S 2 /* between the mtimes of files that were written one after the other */
@@ -68,14 +66,12 @@ static int note_present(void *arg, const struct mr_result *file)
 /* A job's directory has the paths of its inputs, but does not tell which disk was mounted there. */
 static void record_root(struct comparison *c, struct mr_manifest_entry e, const struct input_file *file)
 {
-    char *root = mr__str(slice_of(file->path, strlen(file->path) - strlen(mr__input_result_name(file)) - 1));
+    SCOPED_TEXT root = mr__str(slice_of(file->path, strlen(file->path) - strlen(mr__input_result_name(file)) - 1));
     struct mr_origin found = mr__origins_find(c->origins, root, slice_str(""));
-    struct buf origin = {0};
+    SCOPED_BUF origin = {0};
     mr__origin_put(&origin, &(struct mr_origin){.root = root, .mount = "", .root_id = found.root_id});
     e.origin = buf_slice(&origin);
     mr__manifest_put(&c->records, &e);
-    buf_free(&origin);
-    free(root);
 }
 
 /* The origin of the entry "" only marks that every input of the plain job has an entry. */
@@ -100,10 +96,9 @@ static void learn_from_update(struct comparison *c, const struct plan *old)
 
 static time_t time_of(const char *directory, const char *name)
 {
-    char *path = str_printf("%s/%s", directory, name);
+    SCOPED_TEXT path = str_printf("%s/%s", directory, name);
     struct stat st;
     time_t modified = stat(path, &st) == 0 ? st.st_mtime : 0;
-    free(path);
     return modified;
 }
 
@@ -119,9 +114,8 @@ static void learn_from_job(void *arg, const char *job)
     struct comparison *c = arg;
     struct jobfile f = {0};
     struct job_look look;
-    char *output = mr__jobdir_output(job);
+    SCOPED_TEXT output = mr__jobdir_output(job);
     bool is_ours = output && strcmp(basename(output), basename(c->run->update->output)) == 0;
-    free(output);
     if (!is_ours || mr__jobdir_look(job, &look) < 0) return;
     if (look.state == JOB_DONE && mr__jobfile_read(job, &f) && mr__maps_are_final(&f.job)) {
         if (f.job.update.recipe)
@@ -136,9 +130,8 @@ static void learn_from_job(void *arg, const char *job)
 /* Only the directory of the job that made a result can supply an origin that the manifest lacks. */
 static void learn_origins(struct comparison *c)
 {
-    char *parent = mr__str(mr__parent(c->run->update->output));
+    SCOPED_TEXT parent = mr__str(mr__parent(c->run->update->output));
     mr__jobdir_each(parent, learn_from_job, c);
-    free(parent);
 }
 
 static bool lacks_origins(const struct mr_manifest *manifest)
@@ -153,7 +146,7 @@ static bool lacks_origins(const struct mr_manifest *manifest)
 static bool inherit(struct comparison *c, bool with_hidden)
 {
     struct slice rest = buf_slice(&c->listing);
-    struct buf results = {0};
+    SCOPED_BUF results = {0};
     uint64_t checksum = 0;
     for (struct mr_made made; mr__made_next(&rest, &made);) {
         if (!with_hidden && (*made.name == '.' || strstr(made.name, "/."))) continue;
@@ -167,7 +160,6 @@ static bool inherit(struct comparison *c, bool with_hidden)
         learn_origins(c);
         c->adopted = (struct slice){0};
     }
-    buf_free(&results);
     return sealed;
 }
 
@@ -175,7 +167,7 @@ static bool inherit(struct comparison *c, bool with_hidden)
 static bool has_result(struct comparison *c, const struct mr_made *made)
 {
     if (mr__name_get(c->present, made->encoded, NULL)) return true;
-    char *path = str_printf("%s/%s", c->run->update->output, made->name);
+    SCOPED_TEXT path = str_printf("%s/%s", c->run->update->output, made->name);
     struct stat st;
     bool exists = lstat(path, &st) == 0 && S_ISDIR(st.st_mode) == made->is_directory;
     if (exists && !mr__made_matches(made, &st)) {
@@ -184,7 +176,6 @@ static bool has_result(struct comparison *c, const struct mr_made *made)
             mr__warn(&c->run->plan.warnings,
                      "%s has changed since the job made it, and is kept; to make it again, move it away", path);
     }
-    free(path);
     return exists;
 }
 
@@ -242,7 +233,7 @@ static int collect_names(struct comparison *c)
 static void drop_unchanged(struct comparison *c, struct mr_ticker *ticker)
 {
     struct plan *p = &c->run->plan;
-    struct buf origin = {0};
+    SCOPED_BUF origin = {0};
     struct omap *results = renamed_results(c->run->update->manifest);
     uint32_t kept = 0;
     check(p->splits_n == p->files_n);
@@ -266,7 +257,6 @@ static void drop_unchanged(struct comparison *c, struct mr_ticker *ticker)
         }
         mr__ticker_count(ticker);
     }
-    buf_free(&origin);
     omap_free(results);
     p->files_n = p->splits_n = c->run->job.maps = kept;
     if (c->of_old_scripts)
@@ -296,7 +286,7 @@ static void make_space(struct run *r)
     if (r->o->dry_run || !r->job.update.deletes || !(r->plan.deleted.n || r->plan.update.obsolete.n)) return;
     uint64_t bytes = deleted_bytes(r);
     if (!mr__reclaim_is_needed(output, r->plan.files_n ? 2 * max_u64(bytes, r->plan.bytes) : 0)) return;
-    uint64_t before = mr__reclaim_begin(output);
+    uint64_t before = mr__reclaim_free_bytes(output);
     mr__say("space is short, so the results of deleted inputs are removed first");
     mr__update_remove_deleted(r);
     mr__reclaim_await(output, before, bytes);
@@ -324,7 +314,7 @@ int mr__update_plan(struct run *r)
 {
     struct comparison c = {.run = r, .present = omap_new(), .inputs = omap_new(), .origins = mr__origins_new()};
     struct mr_ticker *ticker = mr__ticker_start("comparing", r->plan.files_n, NULL);
-    char *valid = mr__jobdir_path(r->o->output, r->job.id, &r->why);
+    SCOPED_TEXT valid = mr__jobdir_path(r->o->output, r->job.id, &r->why);
     r->job.update.recipe = mr__fingerprint_recipe(&r->job);
     r->job.update.scripts = mr__fingerprint_scripts(&r->job);
     int rc = valid ? mr__losses_check_apart(&r->plan, r->o->output, &r->why) : -EINVAL;
@@ -337,7 +327,6 @@ int mr__update_plan(struct run *r)
     buf_free(&c.listing);
     buf_free(&c.records);
     buf_free(&c.superseded);
-    free(valid);
     return rc;
 }
 

@@ -146,22 +146,19 @@ static void claim(struct publication *p, const struct change *c, struct slice re
 
 static void mark_disposable(struct publication *p, struct slice results)
 {
-    struct buf restored = {0};
+    SCOPED_BUF restored = {0};
     for (struct mr_made made; mr__made_next(&results, &made); buf_clear(&restored)) {
         mr__made_put_restored(&restored, &made);
         mr__name_put(p->disposable, made.encoded, 0);
         mr__name_put(p->disposable, buf_slice(&restored), 0);
     }
-    buf_free(&restored);
 }
 
 static bool is_disposable(const struct publication *p, const char *name, const struct stat *st)
 {
-    struct buf encoded = {0};
+    SCOPED_BUF encoded = {0};
     mr__made_put(&encoded, name, st);
-    bool found = mr__name_get(p->disposable, buf_slice(&encoded), NULL);
-    buf_free(&encoded);
-    return found;
+    return mr__name_get(p->disposable, buf_slice(&encoded), NULL);
 }
 
 static int check_disposable(void *arg, const struct mr_result *file)
@@ -173,9 +170,8 @@ static int check_disposable(void *arg, const struct mr_result *file)
 static bool has_only_disposable(struct publication *p, const char *name)
 {
     struct mr_tally tally;
-    char *path = str_printf("%s/%s", p->run->update->output, name);
+    SCOPED_TEXT path = str_printf("%s/%s", p->run->update->output, name);
     int rc = mr__results_walk(path, check_disposable, p, &tally);
-    free(path);
     return rc == 0;
 }
 
@@ -204,19 +200,16 @@ static char *find_conflict(struct publication *p, const char *attempt, const str
 
 static void accept_or_refuse(struct publication *p, struct change *c)
 {
-    char *attempt = mr__publication_directory(p->run, c->task), *conflict = NULL;
+    SCOPED_TEXT attempt = mr__publication_directory(p->run, c->task), conflict = NULL;
     struct slice rest = buf_slice(&c->fresh);
     struct mr_made made;
     while (!conflict && mr__made_next(&rest, &made)) conflict = find_conflict(p, attempt, &made);
     if (conflict) {
-        char *problem = str_printf("%s/%s %s", p->run->update->output, made.name, conflict);
+        SCOPED_TEXT problem = str_printf("%s/%s %s", p->run->update->output, made.name, conflict);
         report(p, c, slice_str(problem));
         c->fate = FAILED;
-        free(problem);
     }
     claim(p, c, conflict ? c->old.results : buf_slice(&c->fresh));
-    free(conflict);
-    free(attempt);
 }
 
 /* Returns the inherited files that the plan removes, and their directories, each with a final slash. */
@@ -263,11 +256,10 @@ static void settle_inherited(struct publication *p, struct change *c)
     struct omap *removable = find_removable(&p->run->plan), *kept = omap_new();
     choose_inherited(p, rest, removable, kept);
     for (struct mr_made made; mr__made_next(&rest, &made);) {
-        char *key = str_printf("%s%s", made.name, made.is_directory ? "/" : "");
+        SCOPED_TEXT key = str_printf("%s%s", made.name, made.is_directory ? "/" : "");
         bool is_needed = made.is_directory && !mr__name_get(removable, slice_str(key), NULL);
         if (!is_replaced(p, &made) && (is_needed || mr__name_get(kept, slice_str(key), NULL)))
             put_bytes(&c->fresh, made.encoded);
-        free(key);
     }
     if (c->fresh.n == c->old.results.n) c->fate = STAYS;
     claim(p, c, buf_slice(&c->fresh));
@@ -345,7 +337,7 @@ static int remove_obsolete(struct publication *p, const struct mr_made *made)
 static int remove_old(struct publication *p, const struct change *c)
 {
     struct slice rest = c->old.results;
-    struct buf stack = {0};
+    SCOPED_BUF stack = {0};
     struct mr_made made;
     int rc = 0;
     while (mr__made_next(&rest, &made)) buf_append(&stack, &made, sizeof made);
@@ -354,13 +346,12 @@ static int remove_old(struct publication *p, const struct change *c)
         int removed = remove_obsolete(p, &made);
         if (rc == 0) rc = removed;
     }
-    buf_free(&stack);
     return rc;
 }
 
 static int install_fresh(struct publication *p, const struct change *c, struct mr_ticker *ticker)
 {
-    char *attempt = mr__publication_directory(p->run, c->task);
+    SCOPED_TEXT attempt = mr__publication_directory(p->run, c->task);
     struct slice rest = buf_slice(&c->fresh);
     int rc = 0;
     for (struct mr_made made; rc == 0 && mr__made_next(&rest, &made);) {
@@ -368,7 +359,6 @@ static int install_fresh(struct publication *p, const struct change *c, struct m
         rc = mr__editor_install(p->editor, attempt, &made, p->why);
     }
     mr__ticker_count(ticker);
-    free(attempt);
     return rc;
 }
 
@@ -396,13 +386,12 @@ static bool count_output(const struct publication *p, struct counters *all)
 
 static int write_summary(struct publication *p, struct counters *all)
 {
-    struct buf text = {0};
+    SCOPED_BUF text = {0};
     uint64_t skipped;
     bool changed = count_output(p, all) || !mr__results_counter(p->run->update->output, "skipped_records", &skipped) ||
                    skipped != all->built_in[MR_SKIPPED];
     mr__counters_json(&text, all);
     int rc = changed ? mr__editor_write(p->editor, "_counters", buf_slice(&text), p->why) : 0;
-    buf_free(&text);
     if (rc == 0)
         rc = all->skipped.n ? mr__editor_write(p->editor, "_skipped", buf_slice(&all->skipped), p->why)
                             : mr__editor_remove(p->editor, &(struct mr_made){.name = "_skipped"});
@@ -473,7 +462,7 @@ static void remove_inherited(struct publication *p)
 void mr__update_remove_deleted(struct run *r)
 {
     struct jobdir place = {.output = r->update->output, .own = r->update->directory, .journal = r->update->lock};
-    struct buf unused = {0};
+    SCOPED_BUF unused = {0};
     struct publication p = begin_publication(r, &place, &unused);
     collect_entries(&p);
     for (size_t i = 0; i < p.changes_n; i++) {
@@ -490,7 +479,6 @@ void mr__update_remove_deleted(struct run *r)
         if (p.changes[i].fate == DELETED) remove_old(&p, &p.changes[i]);
     mr__editor_sync(p.editor);
     end_publication(&p);
-    buf_free(&unused);
 }
 
 int mr__update_publish(struct run *r, struct counters *all, struct mr_ticker *ticker, struct buf *why)

@@ -20,23 +20,21 @@
 
 static int open_in(const struct mr_update *u, const char *name, int flags)
 {
-    char *path = str_printf("%s/%s", u->directory, name);
+    SCOPED_TEXT path = str_printf("%s/%s", u->directory, name);
     int fd = open(path, flags | O_CLOEXEC | O_NOFOLLOW, DEFFILEMODE), rc = fd < 0 ? -errno : fd;
-    free(path);
     return rc;
 }
 
 /* Results are linked from the job's directory, which lies beside the output. */
 static int check_boundary(const struct mr_update *u, struct buf *why)
 {
-    char *boundary = access(u->directory, F_OK) == 0 ? NULL : mr__find_boundary(u->output);
+    SCOPED_TEXT boundary = access(u->directory, F_OK) == 0 ? NULL : mr__find_boundary(u->output);
     int rc = boundary && strcmp(boundary, u->output) == 0 ? -EXDEV : 0;
     if (rc < 0)
         buf_printf(
             why,
             "cannot update %s: it is a volume or a mount point; use a directory inside it, as in --output %s/result",
             u->output, u->output);
-    free(boundary);
     return rc;
 }
 
@@ -65,9 +63,9 @@ static int lock(struct mr_update *u, bool waits, struct buf *why)
 
 int mr__update_compact(struct mr_update *u)
 {
-    char *fresh = str_printf("%s/manifest.new", u->directory), *path = str_printf("%s/manifest", u->directory);
+    SCOPED_TEXT fresh = str_printf("%s/manifest.new", u->directory), path = str_printf("%s/manifest", u->directory);
     struct mr_manifest_entry e;
-    struct buf bytes = {0};
+    SCOPED_BUF bytes = {0};
     put_bytes(&bytes, slice_str(HEADER));
     for (size_t cursor = 0; mr__manifest_next(u->manifest, &cursor, &e);) mr__manifest_put(&bytes, &e);
     unlink(fresh);
@@ -78,9 +76,6 @@ int mr__update_compact(struct mr_update *u)
     mr__step_point("coordinator");
     if (rc == 0) rc = rename(fresh, path) < 0 ? -errno : file_sync_directory(u->directory);
     if (rc < 0) unlink(fresh);
-    buf_free(&bytes);
-    free(fresh);
-    free(path);
     return rc;
 }
 
@@ -88,8 +83,8 @@ int mr__update_compact(struct mr_update *u)
  * that is damaged, of release 0.7.0 or of another user is written anew before it gets another record. */
 static int load(struct mr_update *u, struct buf *why)
 {
-    char *path = str_printf("%s/manifest", u->directory);
-    struct buf bytes = {0};
+    SCOPED_TEXT path = str_printf("%s/manifest", u->directory);
+    SCOPED_BUF bytes = {0};
     int rc = file_read(path, SIZE_MAX, &bytes);
     bool is_current = mr__starts_with(buf_slice(&bytes), slice_str(HEADER));
     if (rc == 0 && !is_current && !mr__starts_with(buf_slice(&bytes), slice_str(HEADER_0_7)))
@@ -107,8 +102,6 @@ static int load(struct mr_update *u, struct buf *why)
         buf_printf(why, "%s is damaged; restore it, or rename it to run all files again", path);
     else if (rc < 0)
         buf_printf(why, "cannot use %s: %s", path, err_text(rc));
-    buf_free(&bytes);
-    free(path);
     return rc;
 }
 

@@ -93,11 +93,9 @@ int mr__diagnose_header(const struct format *f, const char *path, struct slice h
 static bool has_padded_quote(struct dialect dialect, struct slice record)
 {
     while (record.n) {
-        size_t n = mr__fields_length(dialect, record, 1);
-        struct slice field = text_trim(slice_of(record.p, n));
-        if (record.p[0] == ' ' && field.n && field.p[0] == '"' && mr__closing_quote(dialect, field, 0) == field.n)
+        struct slice written = mr__fields_next(dialect, &record), field = text_trim(written);
+        if (field.n && written.p[0] == ' ' && field.p[0] == '"' && mr__closing_quote(dialect, field, 0) == field.n)
             return true;
-        record = slice_after(record, min_u64(n + 1, record.n));
     }
     return false;
 }
@@ -118,11 +116,10 @@ int mr__diagnose_padded_quotes(const struct format *f, const char *path, struct 
 static bool has_escaped_quote(struct dialect dialect, struct slice record)
 {
     for (bool suspect = false; record.n && !dialect.escape;) {
-        struct slice field = slice_of(record.p, mr__fields_length(dialect, record, 1));
+        struct slice field = mr__fields_next(dialect, &record);
         bool quoted = field.n && field.p[0] == '"';
         if (suspect && !quoted && mr__find(field, '"') < field.n) return true;
         suspect |= quoted && field.n > 2 && field.p[field.n - 2] == '\\';
-        record = slice_after(record, min_u64(field.n + 1, record.n));
     }
     return false;
 }

@@ -77,12 +77,10 @@ static bool inflates(struct slice head)
 {
     if (head.n < 2 || head.p[0] != 'x' || (head.p[0] << 8 | head.p[1]) % 31) return false;
     struct unpack *codec = unpack_new(PACKING_ZLIB, 0);
-    struct buf out = {0}, why = {0};
+    SCOPED_BUF out = {0}, why = {0};
     bool whole = head.n < MR_MAGIC_BYTES, binary = has_control_bytes(head);
     bool valid = unpack_next(codec, &head, &out, MIB, &why) == 0 && (whole ? unpack_end(codec, &why) == 0 : binary);
     unpack_free(codec);
-    buf_free(&out);
-    buf_free(&why);
     return valid;
 }
 

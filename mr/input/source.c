@@ -187,7 +187,7 @@ void mr__source_close(struct source *s)
 
 uint64_t mr__source_estimate(struct source *s, uint64_t least, uint64_t most)
 {
-    struct buf text = {0}, unused = {0};
+    SCOPED_BUF text = {0}, unused = {0};
     uint64_t length = 0;
     int rc = 0;
     for (; rc == 0 && !s->eof && length < max_u64(least, most); length += text.n) {
@@ -195,8 +195,6 @@ uint64_t mr__source_estimate(struct source *s, uint64_t least, uint64_t most)
         buf_clear(&text);
         rc = mr__source_read(s, STEP_BYTES, &text, &unused);
     }
-    buf_free(&text);
-    buf_free(&unused);
     uint64_t consumed = mr__source_consumed(s);
     return rc < 0 || consumed == 0 ? 0 : mr__scale(length, s->size, consumed);
 }
@@ -214,7 +212,7 @@ static size_t through_last(struct slice text, struct slice lf, struct slice cr)
 int mr__source_last_line_end(const struct source *s, uint64_t *end, struct buf *why)
 {
     struct source again = {.path = s->path, .fd = s->fd, .size = s->size};
-    struct buf lf = {0}, cr = {0}, text = {0};
+    SCOPED_BUF lf = {0}, cr = {0}, text = {0};
     int rc = 0;
     check(!s->packed.codec);
     mr__decoder_reverse(&s->decoder, slice_str("\n"), &lf);
@@ -228,9 +226,6 @@ int mr__source_last_line_end(const struct source *s, uint64_t *end, struct buf *
         rc = read_file(&again, want, &text, why);
         found = through_last(buf_slice(&text), buf_slice(&lf), buf_slice(&cr));
     }
-    buf_free(&lf);
-    buf_free(&cr);
-    buf_free(&text);
     return rc;
 }
 
@@ -239,7 +234,7 @@ int mr__source_is_utf8(const struct source *s, struct buf *why)
     struct format plain = *s->format;
     struct source again = {.format = &plain, .path = s->path, .fd = s->fd, .size = s->size};
     struct utf8_votes votes = {0};
-    struct buf text = {0};
+    SCOPED_BUF text = {0};
     plain.text.encoding = NULL;
     plain.input = MR_IN_LINES;
     int rc = mr__source_open(&again, why);
@@ -254,7 +249,6 @@ int mr__source_is_utf8(const struct source *s, struct buf *why)
         if (text.n) memmove(text.p, text.p + whole, text.n);
     }
     mr__source_close(&again);
-    buf_free(&text);
     return rc < 0 ? rc : mr__is_mostly_utf8(votes);
 }
 
@@ -262,7 +256,7 @@ unsigned long long mr__source_quote(const struct source *s, uint64_t offset, str
 {
     struct format lines = *s->format;
     struct source again = {.format = &lines, .path = s->path, .fd = s->fd, .size = s->size};
-    struct buf text = {0}, after = {0}, why = {0};
+    SCOPED_BUF text = {0}, after = {0}, why = {0};
     unsigned long long line = 1;
     lines.input = MR_IN_LINES;
     int rc = mr__source_open(&again, &why);
@@ -277,9 +271,6 @@ unsigned long long mr__source_quote(const struct source *s, uint64_t offset, str
     after.n = min_u64(mr__find(buf_slice(&after), '\n'), mr__find(buf_slice(&after), '\r'));
     if (out) put_bytes(out, buf_slice(&after));
     mr__source_close(&again);
-    buf_free(&text);
-    buf_free(&after);
-    buf_free(&why);
     return line;
 }
 

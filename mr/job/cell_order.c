@@ -54,7 +54,7 @@ INLINE void put_number(struct buf *out, const struct decimal *d, bool is_reverse
     out->n = (size_t)(to - out->p);
 }
 
-INLINE void put_time(struct buf *out, const struct mr_time *time, bool is_reversed)
+void mr__collate_time(struct buf *out, const struct mr_time *time, bool is_reversed)
 {
     const unsigned shift = 8 * (sizeof(uint64_t) - TIME_BYTES);
     const int64_t minute = 60 * (int64_t)NS_PER_S;
@@ -71,11 +71,6 @@ INLINE void put_time(struct buf *out, const struct mr_time *time, bool is_revers
 void mr__collate_number(struct buf *out, const struct decimal *number, bool is_reversed)
 {
     put_number(out, number, is_reversed);
-}
-
-void mr__collate_time(struct buf *out, const struct mr_time *time, bool is_reversed)
-{
-    put_time(out, time, is_reversed);
 }
 
 int64_t mr__collated_minutes(struct slice encoded)
@@ -133,12 +128,12 @@ static uint32_t put_written_time(struct collator *c, uint32_t use, uint32_t flag
     enum mr_time_fault fault = mr__time_read(cell, c->rest.p ? &c->rest : NULL, &time);
     if (!fault) {
         mr__forms_note_time(&c->forms, use, &time, cell);
-        put_time(&c->out, &time, flags & SORT_REVERSE);
+        mr__collate_time(&c->out, &time, flags & SORT_REVERSE);
         return HEAD_DATE;
     }
     uint32_t shape = fault == MR_TIME_UNKNOWN ? mr__clock_read(cell, c->rest, &time) : 0;
     if (shape) {
-        put_time(&c->out, &time, flags & SORT_REVERSE);
+        mr__collate_time(&c->out, &time, flags & SORT_REVERSE);
         return FORM_TEXT + shape;
     }
     if (flags & SORT_TIME ? !has_digit(cell) : fault != MR_TIME_BAD_CLOCK && fault != MR_TIME_BAD_ZONE) return 0;

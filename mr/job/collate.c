@@ -129,12 +129,11 @@ static size_t put_human(struct buf *out, struct slice text)
 /* Text that is not a number comes first, then NaN, then the numbers. */
 static size_t put_float(struct buf *out, struct slice text)
 {
-    char *copy = mr__str(text);
+    SCOPED_TEXT copy = mr__str(text);
     char *end;
     double value = strtod(copy, &end) + 0.0; /* The addition turns -0 into 0. */
     size_t used = (size_t)(end - copy);
     uint64_t bits = load_u64(&value);
-    free(copy);
     put_u8(out, used != 0);
     if (used && !isnan(value)) store_be64(buf_extend(out, sizeof bits), value < 0 ? ~bits : bits | 1ULL << 63);
     return used;
@@ -142,11 +141,9 @@ static size_t put_float(struct buf *out, struct slice text)
 
 static void put_month(struct buf *out, struct slice text)
 {
-    static const char months[][4] = {"jan", "feb", "mar", "apr", "may", "jun",
-                                     "jul", "aug", "sep", "oct", "nov", "dec"};
     text = slice_after(text, skip_blanks(text, 0));
-    for (size_t i = 0; i < sizeof months / sizeof *months && text.n >= 3; i++)
-        if (strncasecmp((const char *)text.p, months[i], 3) == 0) put_u8(out, (uint8_t)(i + 1));
+    for (size_t i = 0; mr__month_names[i] && text.n >= 3; i++)
+        if (strncasecmp((const char *)text.p, mr__month_names[i], 3) == 0) put_u8(out, (uint8_t)(i + 1));
 }
 
 static bool is_ignored(int32_t ch, uint32_t flags)
@@ -185,8 +182,6 @@ static struct slice filter(struct collator *c, struct slice text, uint32_t flags
 enum { NAME_EMPTY, NAME_DOT, NAME_DOT_DOT, NAME_HIDDEN, NAME_ORDINARY };
 enum { RANK_TILDE = 1, RANK_END, RANK_LETTER, RANK_OTHER };
 
-static bool is_digit(uint8_t ch) { return ch >= '0' && ch <= '9'; }
-
 static uint8_t rank_of(uint8_t ch)
 {
     if (ch == '~') return RANK_TILDE;
@@ -205,8 +200,8 @@ static uint8_t kind_of(struct slice name)
 static struct slice without_extensions(struct slice name)
 {
     for (size_t at = name.n; at-- > 0;) {
-        if (is_digit(name.p[at]) || rank_of(name.p[at]) != RANK_OTHER) continue;
-        if (name.p[at] != '.' || at + 1 == name.n || is_digit(name.p[at + 1])) break;
+        if (isdigit(name.p[at]) || rank_of(name.p[at]) != RANK_OTHER) continue;
+        if (name.p[at] != '.' || at + 1 == name.n || isdigit(name.p[at + 1])) break;
         name.n = at;
     }
     return name;
@@ -217,14 +212,14 @@ static void put_components(struct buf *out, struct slice text)
 {
     size_t at = 0;
     do {
-        for (; at < text.n && !is_digit(text.p[at]); at++) {
+        for (; at < text.n && !isdigit(text.p[at]); at++) {
             put_u8(out, rank_of(text.p[at]));
             put_u8(out, text.p[at]);
         }
         put_u8(out, RANK_END);
         while (at < text.n && text.p[at] == '0') at++;
         size_t start = at;
-        while (at < text.n && is_digit(text.p[at])) at++;
+        while (at < text.n && isdigit(text.p[at])) at++;
         store_be32(buf_extend(out, sizeof(uint32_t)), (uint32_t)(at - start));
         put_bytes(out, slice_sub(text, start, at - start));
     } while (at < text.n);

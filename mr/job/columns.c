@@ -301,11 +301,10 @@ uint32_t mr__find_column(struct slice name, struct dialect d, struct slice heade
     struct selection selection;
     SCOPED_BUF unused = {0};
     if (name.n == 0) return 0;
-    char *list = mr__str(name);
+    SCOPED_TEXT list = mr__str(name);
     int rc = mr__selection_open("", &selection, d, list, header, "", &unused);
     uint32_t column = rc == 0 && selection.count == 1 ? selection.columns[0] : 0;
     mr__selection_free(&selection);
-    free(list);
     return column;
 }
 

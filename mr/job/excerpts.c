@@ -96,13 +96,12 @@ static bool shows_rare_message(const struct mr_excerpts *all, const char *log)
 
 void mr__excerpts_prune_logs(const struct mr_excerpts *all, const char *job_directory)
 {
-    char *path = str_printf("%s/stderr", job_directory);
+    SCOPED_TEXT path = str_printf("%s/stderr", job_directory);
     LISTING(logs, path);
     unsigned others = 0;
     while (listing_next(&logs))
         if (*logs.name != '.' && !shows_rare_message(all, logs.name) && ++others > LOGS_KEPT)
             mr__remove_in(path, logs.name);
-    free(path);
 }
 
 void mr__excerpts_free(struct mr_excerpts *all)

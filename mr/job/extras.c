@@ -263,7 +263,7 @@ static void code_field(struct codec c, unsigned tag, struct job *j)
 
 static void encode_fields(struct buf *b, struct job *j)
 {
-    struct buf value = {0};
+    SCOPED_BUF value = {0};
     for (unsigned tag = TAG_PRESENT; tag <= UINT8_MAX; tag++) {
         buf_clear(&value);
         code_field(codec_writing(&value), tag, j);
@@ -271,7 +271,6 @@ static void encode_fields(struct buf *b, struct job *j)
         put_u8(b, (uint8_t)tag);
         put_slice32(b, buf_slice(&value));
     }
-    buf_free(&value);
 }
 
 static void decode_fields(struct reader *r, struct job *j)

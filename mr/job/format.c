@@ -200,16 +200,10 @@ void mr__format_line(const struct format *f, struct slice line, struct slice *ke
     *value = n < line.n ? slice_sub(line, n + 1, line.n - n - 1) : (struct slice){0};
 }
 
-static bool has_tab(const struct format *f, struct slice key)
-{
-    size_t n = key_end(f, key);
-    return n < key.n;
-}
-
 int mr__format_put_line(const struct format *f, struct buf *b, struct slice key, struct slice value, const char *where,
                         struct buf *why)
 {
-    bool bad_key = key.n && (has_tab(f, key) || memchr(key.p, '\n', key.n));
+    bool bad_key = key.n && (key_end(f, key) < key.n || memchr(key.p, '\n', key.n));
     if (bad_key || (value.n && memchr(value.p, '\n', value.n))) {
         buf_printf(why, "the %s of '%s' contains a %s, which %s cannot carry; use --pipe pairs or --output-format pairs",
                    bad_key ? "key" : "value", text_show(key).text, bad_key ? "TAB or newline" : "newline", where);

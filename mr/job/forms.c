@@ -7,7 +7,6 @@
 #include "mr/cells/time_format.h"
 #include "mr/job/account.h"
 #include "mr/job/columns.h"
-#include "mr/job/key_text.h"
 #include "mr/job/query.h"
 #include "mr/util.h"
 
@@ -60,10 +59,9 @@ static struct culprit find_culprit(const struct format *f, size_t index)
 static void put_option(const struct culprit *c, const char *before, const char *kind, const char *value,
                        struct buf *why)
 {
-    char *rest = str_printf(strpbrk(value, ",=\"") && !*kind ? "=%s\"%s\"" : "=%s%s", kind, value);
+    SCOPED_TEXT rest = str_printf(strpbrk(value, ",=\"") && !*kind ? "=%s\"%s\"" : "=%s%s", kind, value);
     buf_printf(why, "%s ", before);
     mr__put_column_word(c->dialect, c->header, c->column, rest, why);
-    free(rest);
 }
 
 /* Where day and month could be swapped, it names no option that could be copied without thought. */

@@ -29,10 +29,8 @@ static bool names_join(const char *program)
 static bool is_users_join(const char *program, const struct mr_settings *s)
 {
     if (strcmp(program, "join") != 0) return false;
-    char *path = mr__program_find(program, s->files, s->files_n);
-    bool own = path && fnmatch("?(/usr)/bin/join", path, FNM_EXTMATCH) != 0;
-    free(path);
-    return own;
+    SCOPED_TEXT path = mr__program_find(program, s->files, s->files_n);
+    return path && fnmatch("?(/usr)/bin/join", path, FNM_EXTMATCH) != 0;
 }
 
 static const char *check_tables(const struct mr_options *o, const struct mr_settings *s)
@@ -120,9 +118,8 @@ int mr__join_define(struct format *f, const struct mr_settings *s, struct buf *w
     if (f->text.encoding) join->other.text.encoding = str_printf("%s", f->text.encoding);
     for (size_t i = 0; i < s->join.with_n; i++) {
         if (!*s->join.with[i]) return refuse(why, "--with needs a file, a pattern or a directory");
-        char *path = file_absolute(s->join.with[i]);
+        SCOPED_TEXT path = file_absolute(s->join.with[i]);
         buf_append(&join->other.paths, path, strlen(path) + 1);
-        free(path);
     }
     return define_keys(join, s, why);
 }

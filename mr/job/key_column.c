@@ -64,7 +64,7 @@ enum mr_key_match mr__key_resolve(const struct mr_key_scope *s, const char *text
 /* A list of columns takes a number for a name if the header has it, so such a position needs its own name. */
 static void put_column(const struct mr_key_scope *s, uint32_t column, bool is_named, struct buf *list)
 {
-    char *number = str_printf("%u", column);
+    SCOPED_TEXT number = str_printf("%u", column);
     SCOPED_BUF space = {0};
     if (is_named || (column <= mr__fields_count(s->dialect, s->headers[0]) &&
                      mr__key_named(s->dialect, s->headers[0], number, false, &(struct named_key){0})))
@@ -73,7 +73,6 @@ static void put_column(const struct mr_key_scope *s, uint32_t column, bool is_na
                        list);
     else
         buf_printf(list, "%s", number);
-    free(number);
 }
 
 /* Like --by, a key counts the columns of the file, and one without options sorts by value. A name that `s` lacks is

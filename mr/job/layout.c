@@ -91,9 +91,8 @@ static size_t count_cells(struct dialect d, struct slice record)
 {
     size_t cells = 0;
     while (record.n) {
-        struct slice field = slice_of(record.p, mr__fields_length(d, record, 1));
+        struct slice field = mr__fields_next(d, &record);
         cells += text_trim(field).n && !(d.csv && slice_eq(field, slice_str("\"\"")));
-        record = slice_after(record, min_u64(field.n + 1, record.n));
     }
     return cells;
 }

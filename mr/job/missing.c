@@ -14,9 +14,8 @@ struct item {
 static bool next_item(struct slice *list, struct item *item)
 {
     if (list->n == 0) return false;
-    struct slice whole = slice_of(list->p, mr__fields_length(MR_COMMAS, *list, 1));
+    struct slice whole = mr__fields_next(MR_COMMAS, list);
     size_t equals = mr__fields_length((struct dialect){.separator = '=', .csv = true}, whole, 1);
-    *list = slice_after(*list, min_u64(whole.n + 1, list->n));
     *item = (struct item){.whole = whole};
     if (equals + 1 >= whole.n) return true;
     item->column = text_trim(slice_of(whole.p, equals));

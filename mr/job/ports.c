@@ -62,18 +62,14 @@ int mr__ports_listen(struct net *net, const char *address, struct mr_ports ports
 
 int mr__ports_store(const char *epoch_directory, struct mr_ports ports)
 {
-    char *text = mr__ports_text(ports);
-    int rc = ports.first ? mr__write_file(epoch_directory, "ports", slice_str(text)) : 0;
-    free(text);
-    return rc;
+    SCOPED_TEXT text = mr__ports_text(ports);
+    return ports.first ? mr__write_file(epoch_directory, "ports", slice_str(text)) : 0;
 }
 
 struct mr_ports mr__ports_of_job(const char *job_directory)
 {
     struct mr_ports ports = {0};
-    char *path = str_printf("%s/now/ports", job_directory), *text = file_first_line(path);
+    SCOPED_TEXT path = str_printf("%s/now/ports", job_directory), text = file_first_line(path);
     if (text) mr_ports_parse(text, &ports);
-    free(path);
-    free(text);
     return ports;
 }

@@ -48,11 +48,9 @@ static bool add_key(struct buf *list, struct slice name)
     if (!period || column.n == 0 || column.p[0] != '"') return add_name(list, name);
     struct slice zone = slice_after(name, (size_t)(column.p + column.n - name.p));
     if (column.n < 2 || column.p[column.n - 1] != '"') return false;
-    char *quoted =
+    SCOPED_TEXT quoted =
         str_printf("\"%s:%.*s%.*s\"", mr__period_name(period), (int)column.n - 2, column.p + 1, (int)zone.n, zone.p);
-    bool ok = add_name(list, slice_str(quoted));
-    free(quoted);
-    return ok;
+    return add_name(list, slice_str(quoted));
 }
 
 static bool names_period(const char *by)
@@ -261,8 +259,7 @@ static int collect_paths(struct format *f, struct buf *why)
     int count = mr__json_header(buf_slice(&list), &q->paths);
     put_u8(&list, 0);
     const char *expected = count < 0 ? "paths such as request.uri" : count > (int)MR_QUERY_ITEMS_MAX ? TOO_MANY : NULL;
-    int rc = verdict("columns", (const char *)list.p, expected, why);
-    return rc;
+    return verdict("columns", (const char *)list.p, expected, why);
 }
 
 static int parse(struct format *f, bool is_new, struct buf *why)

@@ -18,10 +18,8 @@ static bool asks_for_summary(const struct mr_options *o, const struct mr_setting
     if (q->by || q->compute || is_named(o->map, MR_SUMMARY_PROGRAM) || is_named(o->reduce, MR_SUMMARY_PROGRAM))
         return true;
     if (s->command || !mr__names_summary(o->map)) return false;
-    char *own = mr__program_find(o->map, s->files, s->files_n);
-    bool is_built_in = !own;
-    free(own);
-    return is_built_in;
+    SCOPED_TEXT own = mr__program_find(o->map, s->files, s->files_n);
+    return !own;
 }
 
 static bool combines(const struct mr_options *o) { return o->combine && !is_named(o->combine, "none"); }

@@ -63,10 +63,8 @@ int mr__sort_key_parse(const char *text, struct sort_key *out, struct buf *why)
 
 bool mr__sort_key_make(uint32_t from, uint32_t to, struct slice options, struct sort_key *out)
 {
-    char *text = str_printf("%u,%u%.*s", from, to, (int)options.n, options.p);
-    bool ok = mr__sort_key_parse(text, out, NULL) == 0;
-    free(text);
-    return ok;
+    SCOPED_TEXT text = str_printf("%u,%u%.*s", from, to, (int)options.n, options.p);
+    return mr__sort_key_parse(text, out, NULL) == 0;
 }
 
 struct slice mr__sort_key_name(const char *text, struct slice *options)

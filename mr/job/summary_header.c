@@ -19,7 +19,7 @@ static void put_name(const struct names *names, size_t index, char joint, struct
 {
     const struct mr_query *q = names->query;
     const struct mr_figure *figure = index < q->keys_n ? NULL : &q->figures[index - q->keys_n];
-    struct buf space = {0};
+    SCOPED_BUF space = {0};
     size_t column = figure ? q->keys_n + figure->value : index;
     struct slice name = text_trim(mr__drop_padded_quotes(
         names->dialect, mr__fields_at(names->dialect, names->record, (uint32_t)column + 1, &space)));
@@ -32,19 +32,17 @@ static void put_name(const struct names *names, size_t index, char joint, struct
         if (prefix) put_u8(out, (uint8_t)joint);
         put_bytes(out, name);
     }
-    buf_free(&space);
 }
 
 static void put_header(const struct names *names, char joint, bool quotes, struct buf *out)
 {
-    struct buf name = {0};
+    SCOPED_BUF name = {0};
     for (size_t i = 0; i < names->query->keys_n + names->query->figures_n; i++) {
         buf_clear(&name);
         put_name(names, i, joint, &name);
         if (i) put_u8(out, '\t');
         mr__put_between_tabs(out, buf_slice(&name), quotes);
     }
-    buf_free(&name);
 }
 
 /* A column may be named as in the header of the result, or as in the options. */

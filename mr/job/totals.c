@@ -207,13 +207,12 @@ void mr__totals_encode(struct buf *b, const struct mr_totals *t)
         mr__put_varint(b, (uint64_t)(t->sum >> 64) + ((int64_t)t->sum < 0)); /* It is 0 if the sum fits into 64 bits. */
     }
     if (!t->rest) return;
-    struct buf sum = {0};
+    SCOPED_BUF sum = {0};
     mr__sum_print(&t->rest->sum, &sum);
     put_u8(b, t->rest->has_dates && t->rest->has_numbers);
     put_slice32(b, buf_slice(&sum));
     put_slice32(b, buf_slice(&t->rest->min));
     put_slice32(b, buf_slice(&t->rest->max));
-    buf_free(&sum);
 }
 
 static bool merge_rest(struct mr_totals *t, struct slice *in)

@@ -239,15 +239,10 @@ static void spell_number(struct slice text, const struct decimal *number, struct
     char space[MR_FIXED_TEXT_MAX];
     struct mr_term term;
     size_t start = out->n;
-    if (mr__term_parse(text, &term)) {
+    if (mr__term_parse(text, &term))
         put_bytes(out, mr__fixed_print(&(struct fixed_sum){.units = term.units, .scale = term.scale}, space));
-    } else {
-        struct decimal_sum sum;
-        mr__sum_init(&sum);
-        mr__sum_add(&sum, number);
-        mr__sum_print(&sum, out);
-        mr__sum_free(&sum);
-    }
+    else
+        mr__decimal_print(number, out);
     if (!memchr(out->p + start, '.', out->n - start)) return;
     while (out->p[out->n - 1] == '0') out->n--;
     out->n -= out->p[out->n - 1] == '.';
@@ -282,9 +277,8 @@ bool mr__type_key(const struct mr_type *type, struct mr_typed *cell, struct buf 
     struct slice text = text_trim(cell->text);
     struct decimal number;
     if (text.n == 0 || type->kind == MR_KIND_TEXT) {
-        struct buf space = {0};
+        SCOPED_BUF space = {0};
         if (!cell->spelling) mr__collate_text(out, mr__composed(text, &space), cell->is_reversed);
-        buf_free(&space);
     } else if (type->kind == MR_KIND_NUMBER) {
         if (!mr__decimal_parse(text, &number)) return false;
         if (cell->spelling)

@@ -87,22 +87,20 @@ void mr__warnings_extract(struct buf *list, struct slice kind, struct buf *lines
 
 void mr__warn_as(struct buf *list, struct slice kind, struct slice text)
 {
-    struct buf line = {0};
+    SCOPED_BUF line = {0};
     put_kind(&line, kind);
     text_escape(&line, text, "");
     mr__warnings_merge(list, buf_slice(&line));
-    buf_free(&line);
 }
 
 void mr__warn(struct buf *list, const char *format, ...)
 {
-    struct buf text = {0};
+    SCOPED_BUF text = {0};
     va_list args;
     va_start(args, format);
     buf_vprintf(&text, format, args);
     va_end(args);
     mr__warn_as(list, slice_str(format), buf_slice(&text));
-    buf_free(&text);
 }
 
 /* Returns the whole words in which `text` differs from `first`, which are usually a file or host name. */
@@ -143,10 +141,8 @@ void mr__warnings_group(struct slice list, struct buf *shown, bool repeat, struc
 
 void mr__warnings_print(struct slice list)
 {
-    struct buf shown = {0}, lines = {0};
+    SCOPED_BUF shown = {0}, lines = {0};
     mr__warnings_group(list, &shown, false, &lines);
     struct slice rest = buf_slice(&lines);
     for (struct slice w; mr__warnings_next(&rest, &w);) mr__say("warning: %.*s", (int)w.n, w.p);
-    buf_free(&shown);
-    buf_free(&lines);
 }

@@ -10,7 +10,6 @@
 #include "mr/join/join_rows.h"
 #include "mr/job/warning.h"
 #include "mr/rows/header.h"
-#include "mr/join/lookup.h"
 #include "mr/coordinator/kind.h"
 #include "mr/util.h"
 

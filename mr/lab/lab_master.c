@@ -12,7 +12,6 @@
 #include "mr/lab/lab.h"
 #include "mr/job/msg.h"
 #include "mr/util.h"
-#include "mr/worker/worker.h"
 #include "mr/loop.h"
 
 #define ATTEMPTS 4u

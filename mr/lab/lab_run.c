@@ -10,7 +10,7 @@
 #include "mr/plan/split.h"
 #include "mr/util.h"
 #include "mr/define/define.h"
-#include "mr/worker/workdir.h"
+#include "mr/plan/state/workdir.h"
 
 #define REDUCERS 3u
 

@@ -11,7 +11,7 @@
 #include "mr/lab/lab.h"
 #include "mr/job/msg.h"
 #include "mr/util.h"
-#include "mr/worker/workdir.h"
+#include "mr/plan/state/workdir.h"
 #include "mr/worker/worker.h"
 #include "mr/loop.h"
 

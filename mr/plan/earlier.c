@@ -69,20 +69,17 @@ static void use_root(struct mr_earlier *e, struct slice written)
     free(e->root);
     e->written = mr__str(written);
     e->root = mr__path_tidy(written.n ? e->written : ".");
-    char *real = realpath(*e->root ? e->root : "/", NULL);
+    SCOPED_TEXT real = realpath(*e->root ? e->root : "/", NULL);
     e->holds_output = real && path_is_within(e->site, real);
-    free(real);
 }
 
 static bool is_output(struct mr_earlier *e, const char *path)
 {
     e->directory = mr__parent(path);
     if (!mr__name_get(e->searched, e->directory, NULL)) {
-        char *written = mr__str(e->directory), *directory = mr__path_tidy(*written ? written : ".");
+        SCOPED_TEXT written = mr__str(e->directory), directory = mr__path_tidy(*written ? written : ".");
         mr__name_put(e->searched, e->directory, 0);
         e->find(e->job, *directory ? directory : "/", e);
-        free(directory);
-        free(written);
     }
     return mr__name_get(e->outputs, slice_str(path), NULL) || mr__results_are_set_aside(path);
 }
@@ -108,16 +105,13 @@ bool mr__earlier_covers(const struct mr_earlier *e, const char *path, bool is_fi
     bool can_match = *e->pattern && !strchr(e->pattern, '{'); /* fnmatch(3) has no braces. */
     if (can_match && fnmatch(e->pattern, name, FNM_PATHNAME | FNM_LEADING_DIR) != 0) return false;
     size_t root_bytes = strlen(e->written);
-    char *given = str_printf("%s%s%s", e->written, root_bytes ? "/" : "", name);
+    SCOPED_TEXT given = str_printf("%s%s%s", e->written, root_bytes ? "/" : "", name);
     struct mr_candidate file = {given, given + strlen(given) - strlen(name), root_bytes};
-    bool covers = !is_file || mr__select_takes(e->selection, &file);
-    free(given);
-    return covers;
+    return !is_file || mr__select_takes(e->selection, &file);
 }
 
 void mr__earlier_add(struct mr_earlier *e, const char *name)
 {
-    char *path = str_printf("%.*s%s", (int)e->directory.n, e->directory.p, name);
+    SCOPED_TEXT path = str_printf("%.*s%s", (int)e->directory.n, e->directory.p, name);
     mr__name_put(e->outputs, slice_str(path), 0);
-    free(path);
 }

@@ -40,7 +40,7 @@ static int read_stdin(struct buf *bytes)
 
 static int read_text(const char *list, struct buf *text, struct buf *why)
 {
-    struct buf bytes = {0};
+    SCOPED_BUF bytes = {0};
     struct decoder decoder = {0};
     int rc = strcmp(list, "-") == 0 ? read_stdin(&bytes) : file_read(list, LIST_BYTES_MAX, &bytes);
     if (rc < 0) buf_printf(why, "cannot read the list: %s", err_text(rc));
@@ -51,7 +51,6 @@ static int read_text(const char *list, struct buf *text, struct buf *why)
         put_bytes(text, buf_slice(&bytes));
     if (rc < 0) buf_printf(why, " (--files-from %s)", list);
     mr__decoder_close(&decoder);
-    buf_free(&bytes);
     return rc;
 }
 
@@ -73,14 +72,12 @@ static void consider(struct listed *best, const char *candidate, const char *roo
 
 static void locate(struct listed *best, struct slice text, char *const *roots)
 {
-    char *name = mr__str(text);
+    SCOPED_TEXT name = mr__str(text);
     for (size_t i = 0; roots[i]; i++) consider(best, name, roots[i]);
     for (size_t i = 0; roots[i] && *roots[i] && *name != '/'; i++) {
-        char *joined = str_printf("%s/%s", roots[i], name);
+        SCOPED_TEXT joined = str_printf("%s/%s", roots[i], name);
         consider(best, joined, roots[i]);
-        free(joined);
     }
-    free(name);
 }
 
 /* macOS decomposes accented letters, so a list and the names on the disk may differ in their form. */
@@ -104,7 +101,7 @@ static struct slice bare(struct slice line)
 
 int mr__file_list_read(const char *list, char *const *roots, mr_listed_fn *visit, void *arg, struct buf *why)
 {
-    struct buf text = {0};
+    SCOPED_BUF text = {0};
     int rc = read_text(list, &text, why);
     bool has_lines = mr__find(buf_slice(&text), 0) == text.n;
     if (has_lines && text.n) mr__replace_lone_cr(&text, 0);
@@ -123,6 +120,5 @@ int mr__file_list_read(const char *list, char *const *roots, mr_listed_fn *visit
         if (rc < 0) buf_printf(why, " (%s %zu of --files-from %s)", has_lines ? "line" : "name", number, list);
         free(found.path);
     }
-    buf_free(&text);
     return rc;
 }

@@ -57,7 +57,7 @@ static int shorten(struct plan *p, struct input_file *file, int fd, const struct
 
 int mr__growing_plan(struct plan *p, const struct format *f, const struct plan_options *o, struct buf *why)
 {
-    struct buf identities = {0};
+    SCOPED_BUF identities = {0};
     int rc = 0;
     for (struct input_file *file = p->files; file < p->files + p->files_n && rc == 0; file++) {
         struct stat st = {0};
@@ -69,7 +69,6 @@ int mr__growing_plan(struct plan *p, const struct format *f, const struct plan_o
         if (o->progress) o->progress(o->arg, p->files_n, 0);
     }
     if (rc == 0) mr__drop_repeats(p, &identities, false);
-    buf_free(&identities);
     return rc;
 }
 

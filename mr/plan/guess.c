@@ -26,7 +26,7 @@ static bool learn_width(struct mr_guesser *g, const struct input_file *file, con
 {
     struct split_reader *in = NULL;
     struct format_record first;
-    struct buf unused = {0};
+    SCOPED_BUF unused = {0};
     struct slice chunk;
     uint64_t at;
     bool has_row = mr__split_open(file, 0, FIRST_BYTES, f, &in, &unused) == 0 && mr__split_seekable(in) &&
@@ -37,7 +37,6 @@ static bool learn_width(struct mr_guesser *g, const struct input_file *file, con
         g->width = mr__fields_count(g->dialect, first.text);
     }
     mr__split_close(in);
-    buf_free(&unused);
     return has_row;
 }
 

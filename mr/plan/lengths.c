@@ -18,7 +18,7 @@ static void sample(struct input_file *file, const struct format *f, uint64_t byt
 {
     struct source s = {
         .format = f, .path = file->path, .fd = open(file->path, O_RDONLY | O_CLOEXEC), .size = file->size};
-    struct buf unused = {0};
+    SCOPED_BUF unused = {0};
     uint64_t began = now_ns(CLOCK_THREAD_CPUTIME_ID);
     bool is_stream = s.fd >= 0 && mr__source_open(&s, &unused) == 0 && !mr__source_seekable(&s);
     file->stream_bytes = is_stream ? mr__source_estimate(&s, SAMPLE_MIN, bytes) : 0;
@@ -26,7 +26,6 @@ static void sample(struct input_file *file, const struct format *f, uint64_t byt
     file->unpack_ns = file->stream_bytes ? mr__scale(took, file->size, mr__source_consumed(&s)) : 0;
     mr__source_close(&s);
     if (s.fd >= 0) close(s.fd);
-    buf_free(&unused);
 }
 
 uint64_t mr__lengths_sample(const struct input_file *file, const struct format *f)

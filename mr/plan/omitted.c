@@ -43,10 +43,8 @@ static bool is_of_a_job(const char *path, const struct stat *st)
     const char *name = basename(path);
     if (!mr__belongs_to_a_job(name)) return false;
     if (*name == '.') return true;
-    char *marker = str_printf("%.*s_SUCCESS", (int)(name - path), path);
-    bool is_record = S_ISREG(st->st_mode) && access(marker, F_OK) == 0;
-    free(marker);
-    return is_record;
+    SCOPED_TEXT marker = str_printf("%.*s_SUCCESS", (int)(name - path), path);
+    return S_ISREG(st->st_mode) && access(marker, F_OK) == 0;
 }
 
 void mr__omitted_add(struct omitted *o, const char *path)

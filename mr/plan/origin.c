@@ -51,11 +51,9 @@ bool mr__origin_get(struct slice encoded, struct mr_origin *out)
 
 bool mr__origin_has(const struct mr_origin *origin, const char *name)
 {
-    char *path = str_printf("%s/%s", origin->left_in ? origin->left_in : origin->root, name);
+    SCOPED_TEXT path = str_printf("%s/%s", origin->left_in ? origin->left_in : origin->root, name);
     struct stat st;
-    bool has = lstat(path, &st) == 0 && !S_ISDIR(st.st_mode);
-    free(path);
-    return has;
+    return lstat(path, &st) == 0 && !S_ISDIR(st.st_mode);
 }
 
 struct mr_origins *mr__origins_new(void)
@@ -109,11 +107,8 @@ static bool put_mount_key(struct buf *key, const char *path)
 
 static bool share_mount(const char *first, const char *second)
 {
-    struct buf a = {0}, b = {0};
-    bool same = put_mount_key(&a, first) && put_mount_key(&b, second) && slice_eq(buf_slice(&a), buf_slice(&b));
-    buf_free(&a);
-    buf_free(&b);
-    return same;
+    SCOPED_BUF a = {0}, b = {0};
+    return put_mount_key(&a, first) && put_mount_key(&b, second) && slice_eq(buf_slice(&a), buf_slice(&b));
 }
 
 /* Returns NULL if the directory cannot be resolved. The caller frees the result. */
@@ -147,7 +142,7 @@ static struct mr_origin examine(const char *root, const char *directory)
 
 static uint64_t find_by_mount(struct mr_origins *cache, const char *root, const char *directory)
 {
-    struct buf key = {0};
+    SCOPED_BUF key = {0};
     uint64_t at = cache->found_n;
     put_string(&key, root);
     if (!put_mount_key(&key, directory)) put_string(&key, directory);
@@ -156,20 +151,18 @@ static uint64_t find_by_mount(struct mr_origins *cache, const char *root, const 
         cache->found[cache->found_n++] = examine(root, directory);
         mr__name_put(cache->by_mount, buf_slice(&key), at);
     }
-    buf_free(&key);
     return at;
 }
 
 struct mr_origin mr__origins_find(struct mr_origins *cache, const char *root, struct slice directory)
 {
     check(directory.n == 0 || directory.p[directory.n - 1] == '/');
-    char *path = str_printf("%s//%.*s", root, (int)directory.n, directory.p); /* The two slashes end the root. */
+    SCOPED_TEXT path = str_printf("%s//%.*s", root, (int)directory.n, directory.p); /* The two slashes end the root. */
     uint64_t at;
     if (!mr__name_get(cache->by_path, slice_str(path), &at)) {
         at = find_by_mount(cache, root, path);
         mr__name_put(cache->by_path, slice_str(path), at);
     }
-    free(path);
     check(at < cache->found_n);
     return cache->found[at];
 }
@@ -182,11 +175,10 @@ struct mr_origin mr__origins_of_input(struct mr_origins *cache, const struct inp
     size_t root_bytes = strlen(file->path) - strlen(name) - 1;
     if (root_bytes == cache->last_root_bytes && slice_eq(directory, buf_slice(&cache->last_directory)))
         return cache->last;
-    char *root = mr__str(slice_of(file->path, root_bytes));
+    SCOPED_TEXT root = mr__str(slice_of(file->path, root_bytes));
     cache->last = mr__origins_find(cache, root, mr__parent(name));
     cache->last_root_bytes = root_bytes;
     buf_clear(&cache->last_directory);
     put_bytes(&cache->last_directory, directory);
-    free(root);
     return cache->last;
 }

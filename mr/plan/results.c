@@ -60,12 +60,10 @@ int mr__results_walk(const char *directory, mr_result_fn *visit, void *arg, stru
 
 static void move_if_it_has_files(const char *attempts, const char *name, const char *destination)
 {
-    char *from = str_printf("%s/%s", attempts, name), *to = str_printf("%s/%s", destination, name);
+    SCOPED_TEXT from = str_printf("%s/%s", attempts, name), to = str_printf("%s/%s", destination, name);
     struct mr_tally tally;
     bool is_empty = mr__results_walk(from, NULL, NULL, &tally) == 0 && tally.files == 0;
     if (!is_empty && (mkdir(destination, ACCESSPERMS) == 0 || errno == EEXIST)) rename(from, to);
-    free(to);
-    free(from);
 }
 
 /* Returns the name of the next attempt in the listing, or NULL at its end. */
@@ -89,9 +87,8 @@ static bool has_attempts(const char *directory)
 /* A job without results is deleted, so a listing that fails counts as one that has some. */
 bool mr__results_exist(const char *job)
 {
-    char *path = str_printf("%s/attempts", job);
+    SCOPED_TEXT path = str_printf("%s/attempts", job);
     LISTING(attempts, path);
-    free(path);
     uint32_t task;
     return next_attempt(&attempts, &task) || (attempts.err && attempts.err != -ENOENT && attempts.err != -ENOTDIR);
 }
@@ -107,14 +104,12 @@ bool mr__results_are_set_aside(const char *path)
 
 char *mr__results_set_aside(const char *attempts, const char *label, mr_task_filter_fn *wanted, const void *arg)
 {
-    char *destination = str_printf("%s/../../unfinished-%s", attempts, label);
+    SCOPED_TEXT destination = str_printf("%s/../../unfinished-%s", attempts, label);
     LISTING(listing, attempts);
     uint32_t task;
     for (const char *name; (name = next_attempt(&listing, &task));)
         if (wanted(arg, task)) move_if_it_has_files(attempts, name, destination);
-    char *made = realpath(destination, NULL);
-    free(destination);
-    return made;
+    return realpath(destination, NULL);
 }
 
 void mr__results_seal(struct counters *counters, uint64_t checksum)
@@ -124,13 +119,12 @@ void mr__results_seal(struct counters *counters, uint64_t checksum)
 
 bool mr__results_counter(const char *output, const char *name, uint64_t *value)
 {
-    char *path = str_printf("%s/_counters", output);
+    SCOPED_TEXT path = str_printf("%s/_counters", output);
     json_t *counters = json_load_file(path, 0, NULL);
     const json_t *counter = json_object_get(counters, name);
     bool found = counter != NULL;
     *value = (uint64_t)json_integer_value(counter);
     json_decref(counters);
-    free(path);
     return found;
 }
 

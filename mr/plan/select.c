@@ -2,7 +2,6 @@
 #include "mr/plan/select.h"
 
 #include <fnmatch.h>
-#include <stdlib.h>
 
 #include "mr/util.h"
 
@@ -44,13 +43,12 @@ static char *extend(const char *pattern)
 /* Tries the pattern on `text`, and on each directory that leads to it and is longer than `floor`. */
 static bool matches_start(const char *pattern, const char *text, size_t floor, int flags)
 {
-    char *copy = str_printf("%s", text);
+    SCOPED_TEXT copy = str_printf("%s", text);
     bool found = fnmatch(pattern, copy, flags) == 0;
     for (char *slash; !found && (slash = strrchr(copy, '/')) && (size_t)(slash - copy) > floor;) {
         *slash = 0;
         found = fnmatch(pattern, copy, flags) == 0;
     }
-    free(copy);
     return found;
 }
 
@@ -65,11 +63,8 @@ bool mr__select_matches_deep(const char *pattern, const char *name)
     const char *rest = pattern + length + strspn(pattern + length, "/");
     if (is_deep && mr__select_matches_deep(pattern, below)) return true;
     if (is_deep && length == 2) return mr__select_matches_deep(rest, name);
-    char *level = mr__str(slice_of(pattern, length)), *own = mr__str(slice_of(name, n)), *extended = extend(level);
+    SCOPED_TEXT level = mr__str(slice_of(pattern, length)), own = mr__str(slice_of(name, n)), extended = extend(level);
     bool found = fnmatch(extended, own, FNM_EXTMATCH) == 0;
-    free(extended);
-    free(own);
-    free(level);
     return found && mr__select_matches_deep(rest, below);
 }
 
@@ -108,32 +103,26 @@ static bool matches_path(const char *given, const char *pattern, const struct mr
     size_t skipped = (size_t)(path - c->path);
     struct slice shared = without_final_slashes(slice_of(path, max_u64(c->shared_bytes, skipped) - skipped));
     if (shared.n && slice_eq(shared, without_final_slashes(slice_str(skip_prefix(given, "./"))))) return true;
-    char *wanted = squeeze_slashes(pattern), *text = squeeze_slashes(path);
+    SCOPED_TEXT wanted = squeeze_slashes(pattern), text = squeeze_slashes(path);
     size_t floor = shared.n;
     if (!floor && *path == '/') {
-        char *input = mr__str(without_final_slashes(slice_of(path, (size_t)(c->name - path))));
-        char *tidy = squeeze_slashes(input);
+        SCOPED_TEXT input = mr__str(without_final_slashes(slice_of(path, (size_t)(c->name - path))));
+        SCOPED_TEXT tidy = squeeze_slashes(input);
         floor = max_u64(strlen(tidy), 1) - 1;
-        free(tidy);
-        free(input);
     }
-    bool found = matches_start(wanted, text, floor, flags);
-    free(text);
-    free(wanted);
-    return found;
+    return matches_start(wanted, text, floor, flags);
 }
 
 static bool matches(const char *given, const struct mr_candidate *c, const char *name)
 {
     int flags = FNM_EXTMATCH | (strstr(given, "**") ? 0 : FNM_PATHNAME);
-    char *pattern = extend(skip_prefix(given, "./"));
+    SCOPED_TEXT pattern = extend(skip_prefix(given, "./"));
     bool found = may_begin_with_input(given) && matches_path(given, pattern, c, flags);
     while (!found && name) {
         found = matches_start(skip_prefix(pattern, "/"), name, 0, flags);
         const char *slash = strchr(name, '/');
         name = slash && !is_anchored(given) ? slash + 1 : NULL;
     }
-    free(pattern);
     return found;
 }
 
@@ -155,11 +144,9 @@ bool mr__select_takes(const struct mr_selection *s, const struct mr_candidate *f
 
 bool mr__select_excludes_directory(const struct mr_selection *s, const struct mr_candidate *directory)
 {
-    char *inside = str_printf("%s/", directory->path);
+    SCOPED_TEXT inside = str_printf("%s/", directory->path);
     const char *name = inside + (directory->name - directory->path);
-    bool excluded = is_excluded(s, &(struct mr_candidate){inside, name, directory->shared_bytes});
-    free(inside);
-    return excluded;
+    return is_excluded(s, &(struct mr_candidate){inside, name, directory->shared_bytes});
 }
 
 void mr__select_count(struct omap *extensions, const char *path)

@@ -21,8 +21,6 @@
 #include "mr/job/layout.h"
 #include "mr/input/source.h"
 #include "mr/plan/unchanged.h"
-#include "mr/job/warning.h"
-#include "mr/shuffle/shuffle.h"
 #include "mr/job/query.h"
 #include "mr/util.h"
 

@@ -77,18 +77,13 @@ bool mr__input_has_changed(const struct input_file *file, int64_t began_ns)
     struct stat st;
     if (stat(file->path, &st) == 0) return mr__input_check_path(file, file->path) == -ESTALE;
     if (errno != ENOENT) return false;
-    char *parent = mr__str(mr__parent(file->path));
-    bool deleted = stat(parent, &st) == 0 && mr__mtime(&st) >= began_ns;
-    free(parent);
-    return deleted;
+    SCOPED_TEXT parent = mr__str(mr__parent(file->path));
+    return stat(parent, &st) == 0 && mr__mtime(&st) >= began_ns;
 }
 
 int64_t mr__job_began(const char *job_dir)
 {
     struct stat st;
-    char *maker = str_printf("%s/maker", job_dir), *description = str_printf("%s/job", job_dir);
-    int64_t began_ns = lstat(maker, &st) == 0 || stat(description, &st) == 0 ? mr__mtime(&st) : INT64_MAX;
-    free(description);
-    free(maker);
-    return began_ns;
+    SCOPED_TEXT maker = str_printf("%s/maker", job_dir), description = str_printf("%s/job", job_dir);
+    return lstat(maker, &st) == 0 || stat(description, &st) == 0 ? mr__mtime(&st) : INT64_MAX;
 }

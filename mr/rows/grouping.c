@@ -47,8 +47,7 @@ bool mr__grouping_key(struct context *x, struct dialect d, struct slice *row, st
 {
     bool ok = true;
     for (size_t i = 0; ok && i < x->c->format->table.query->keys_n; i++) {
-        struct slice field = slice_of(row->p, mr__fields_length(d, *row, 1));
-        *row = slice_after(*row, min_u64(field.n + 1, row->n));
+        struct slice field = mr__fields_next(d, row);
         if (i) put_u8(out, '\t');
         ok = mr__grouping_cell(x->rows, x->selection, i, mr__key_text(x->c->format, d, field, space),
                                mr__selection_after(x->selection, i), out);

@@ -4,7 +4,6 @@
 #include <stdlib.h>
 
 #include "mr/rows/apps/apps.h"
-#include "mr/rows/grouping.h"
 #include "mr/rows/json_lines.h"
 #include "mr/job/key_column.h"
 #include "mr/job/layout.h"

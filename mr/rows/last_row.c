@@ -135,7 +135,7 @@ bool mr__rows_holds_totals(struct mr_rows *r, struct slice record, bool may_filt
 {
     if (r->place.offset != r->records->totals) return false;
     struct label label = find_label(r, record);
-    char *condition = str_printf("!=%s", label.text ? label.text : "");
+    SCOPED_TEXT condition = str_printf("!=%s", label.text ? label.text : "");
     buf_clear(&r->problem);
     buf_printf(&r->problem, "the last row seems to hold totals: '%s'", text_show(record).text);
     if (may_filter || !mr__summarizes(r->task->format)) buf_printf(&r->problem, "; leave it out with ");
@@ -149,7 +149,6 @@ bool mr__rows_holds_totals(struct mr_rows *r, struct slice record, bool may_filt
         buf_printf(&r->problem, "; if it is data, give --type ");
         mr__put_column_word(r->dialect, mr__rows_names(r), label.column, "=text", &r->problem);
     }
-    free(condition);
     free(label.text);
     return true;
 }

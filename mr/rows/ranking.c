@@ -98,7 +98,7 @@ static int write_rows(struct mr_ranking *r, char *path, struct sink *out)
 
 int mr__ranking_finish(struct mr_ranking *r, int rc, struct sink *out, struct buf *why)
 {
-    char *path = str_printf("%s/%s", r->space.dir, r->space.name);
+    SCOPED_TEXT path = str_printf("%s/%s", r->space.dir, r->space.name);
     bool is_own_error = rc == 0 || r->sink.err;
     if (rc == 0) rc = mr__collect_finish(r->rows, path, NULL, NULL);
     mr__collect_free(r->rows);
@@ -107,7 +107,6 @@ int mr__ranking_finish(struct mr_ranking *r, int rc, struct sink *out, struct bu
     if (rc < 0 && is_own_error && why->n == 0)
         buf_printf(why, "cannot sort the summary in %s: %s", r->space.dir, err_text(rc));
     unlink(path);
-    free(path);
     mr__collator_free(&r->collator);
     mr__format_free(r->plain);
     free(r->plain);

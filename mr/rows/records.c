@@ -3,7 +3,6 @@
 
 #include "mr/cells/blanks.h"
 #include "mr/cells/decode.h"
-#include "mr/input/diagnose.h"
 #include "mr/cells/scan.h"
 #include "mr/job/columns.h"
 #include "mr/cells/number.h"
@@ -170,20 +169,14 @@ static int skip_joint(struct mr_records *r)
     mr__format_record(mr__split_format(r->in), &r->rest, &header);
     bool is_comment = r->at == r->comment;
     enum likeness likeness = is_comment ? OTHER_ROW : compare_with_header(r, header.text);
-    if (likeness == SAME_CELL) {
+    if (likeness == SAME_CELL || likeness == SAME_NAMES) {
         mr__split_locate(r->in, r->path, r->at, &r->failure);
-        buf_printf(&r->failure,
-                   ": '%s' may be data or a further header; give joined files separately, or if it is data, rename the "
-                   "column (a built-in mapper also takes --type NAME=text)",
-                   text_show(header.text).text);
-        return r->error = -EINVAL;
-    }
-    if (likeness == SAME_NAMES) {
-        mr__split_locate(r->in, r->path, r->at, &r->failure);
-        buf_printf(&r->failure,
-                   ": '%s' has the names of the header, and may start another table; give the tables as separate "
-                   "files and name their columns, or rename a column if this row is data",
-                   text_show(header.text).text);
+        buf_printf(&r->failure, ": '%s' %s", text_show(header.text).text,
+                   likeness == SAME_CELL
+                       ? "may be data or a further header; give joined files separately, or if it is data, rename the "
+                         "column (a built-in mapper also takes --type NAME=text)"
+                       : "has the names of the header, and may start another table; give the tables as separate files "
+                         "and name their columns, or rename a column if this row is data");
         return r->error = -EINVAL;
     }
     if (r->headers++ == 0) r->first_header = r->at;

@@ -16,7 +16,7 @@ static enum mr_summary summary_of(struct mr_ctx *c) { return mr__context_task(c)
 static int refuse(struct mr_ctx *c, enum mr_summary summary, struct mr_bytes key, struct mr_bytes value)
 {
     SCOPED_BUF text = {0};
-    mr__decimal_complain_as(&text, mr__summary_verb(summary), text_of(key), text_of(value));
+    mr__decimal_complain(&text, mr__summary_verb(summary), text_of(key), text_of(value));
     c->fail(c, "%.*s", (int)text.n, text.p);
     return 1;
 }
@@ -69,18 +69,11 @@ static int find_extreme(struct mr_ctx *c, enum mr_summary summary, struct mr_byt
 static int emit_extreme(struct mr_ctx *c, enum mr_summary summary, bool is_final, struct mr_bytes key,
                         struct mr_values *values)
 {
-    SCOPED_BUF text = {0};
+    SCOPED_BUF text = {0}, plain = {0};
     struct decimal best;
     int result = find_extreme(c, summary, key, values, &text);
-    if (result == 0 && is_final && mr__decimal_parse(buf_slice(&text), &best)) {
-        struct decimal_sum sum;
-        mr__sum_init(&sum);
-        mr__sum_add(&sum, &best);
-        buf_clear(&text);
-        mr__sum_print(&sum, &text);
-        mr__sum_free(&sum);
-    }
-    struct slice printed = buf_slice(&text);
+    if (result == 0 && is_final && mr__decimal_parse(buf_slice(&text), &best)) mr__decimal_print(&best, &plain);
+    struct slice printed = buf_slice(plain.n ? &plain : &text);
     if (result == 0 && is_final && !mr__ranked_is_certain(printed))
         c->fail(c, "the result for the key '%s' " MR_CONTESTED_TEXT, text_show(text_of(key)).text);
     else if (result == 0)

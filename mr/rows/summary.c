@@ -12,7 +12,6 @@
 #include "mr/job/totals.h"
 #include "mr/rows/rows.h"
 #include "mr/cells/varint.h"
-#include "mr/job/warning.h"
 #include "mr/job/key_text.h"
 #include "mr/util.h"
 
@@ -151,8 +150,7 @@ static int summary_map(struct mr_ctx *c, const struct mr_record *r)
     struct slice rest = slice_of(r->text.p, r->text.n);
     buf_clear(&rows->problem);
     for (size_t i = 0; i < s->query->keys_n + s->query->values_n; i++) {
-        struct slice field = slice_of(rest.p, mr__fields_length(rows->dialect, rest, 1));
-        rest = slice_after(rest, min_u64(field.n + 1, rest.n));
+        struct slice field = mr__fields_next(rows->dialect, &rest);
         if (!mr__summary_read(s->row, i, field, mr__selection_after(s->context->selection, i)))
             return mr__context_refuse_row(s->context);
     }

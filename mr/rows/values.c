@@ -251,16 +251,14 @@ void mr__rows_advise(struct mr_rows *r, uint32_t column, struct slice cell, stru
         buf_printf(out, "; --input-format csv removes the quotes%s",
                    r->dialect.separator == ' ' ? ", and counts each quoted field as one column" : "");
     } else if (!r->task->skip && !r->is_ambiguous) {
-        char *text = mr__str(text_trim(cell));
+        SCOPED_TEXT text = mr__str(text_trim(cell));
         if (cell.n < TEXT_SHOWN_BYTES && !strpbrk(text, "0123456789,\"")) {
             buf_printf(out, "; --missing ");
-            char *rest = str_printf("=%s", text);
+            SCOPED_TEXT rest = str_printf("=%s", text);
             mr__put_column_word(r->dialect, mr__rows_names(r), column, rest, out);
-            free(rest);
             buf_printf(out, " reads such cells as empty");
         }
         buf_printf(out, "; --skip-bad N leaves such records out");
-        free(text);
     }
 }
 

@@ -323,7 +323,7 @@ static void count_once(struct mr_unfold *u, struct slice member)
 /* Replaces the stream with one that has counts in place of the members. */
 static void run_first_round(struct mr_unfold *u)
 {
-    char *name = str_printf("%s-counts", u->space->name);
+    SCOPED_TEXT name = str_printf("%s-counts", u->space->name);
     u->counted = str_printf("%s/%s", u->space->dir, name);
     struct run_source source = {.path = u->counted, .parts = 1};
     u->counts = mr__collect_new(&(struct collect_options){.parts = 1,
@@ -346,7 +346,6 @@ static void run_first_round(struct mr_unfold *u)
     if (!u->pairs.err) keep_error(u, mr__collect_finish(u->counts, u->counted, NULL, NULL));
     mr__collect_free(u->counts);
     mr__arena_release();
-    free(name);
     u->counts = NULL;
     if (!u->pairs.err) keep_error(u, mr__merge_open(&source, 1, u->space, &u->second, &(size_t){0}));
     if (u->pairs.err) return;

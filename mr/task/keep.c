@@ -15,13 +15,12 @@
 
 static bool contains(int fd, uint64_t from, uint64_t to, struct slice text)
 {
-    char *chunk = xmalloc(min_u64(to - from, MIB) + text.n);
+    SCOPED_TEXT chunk = xmalloc(min_u64(to - from, MIB) + text.n);
     bool found = false;
     for (; !found && from < to; from += MIB) {
         int64_t n = file_read_at(fd, chunk, min_u64(to - from, MIB + text.n), from);
         found = n > 0 && memmem(chunk, (size_t)n, text.p, text.n);
     }
-    free(chunk);
     return found;
 }
 
@@ -29,7 +28,7 @@ static bool contains(int fd, uint64_t from, uint64_t to, struct slice text)
  * large file. The job's ID is random, and survives the usual ways to escape a path. */
 static int check_file(const struct mr_result *result, int fd, const char *job_id, struct buf *why)
 {
-    char *mark = str_printf(".mr-%s", job_id);
+    SCOPED_TEXT mark = str_printf(".mr-%s", job_id);
     uint64_t size = (uint64_t)result->st->st_size, head = size > 2 * END_BYTES ? END_BYTES : size;
     bool found = contains(fd, 0, head, slice_str(mark)) ||
                  (head < size && contains(fd, size - END_BYTES, size, slice_str(mark)));
@@ -39,7 +38,6 @@ static int check_file(const struct mr_result *result, int fd, const char *job_id
             "the result %s contains the temporary path of {out}, which ends with the job; let the command change "
             "to the directory of {out} and use relative names",
             result->name);
-    free(mark);
     return found ? -EINVAL : 0;
 }
 

@@ -85,13 +85,12 @@ int mr__named_files_close(struct mr_named_files *f, int rc)
 {
     struct mr_tally tally = {0};
     struct stat st;
-    char *own = str_printf("@(.|..|%s)", basename(f->directory));
+    SCOPED_TEXT own = str_printf("@(.|..|%s)", basename(f->directory));
     if (rc == 0) rc = check_entries(f->parent, own, f->why);
     if (rc == 0) rc = write_failure(f, lstat(f->directory, &st) < 0 ? -errno : S_ISDIR(st.st_mode) ? 0 : -ENOTDIR);
     if (rc == 0) rc = write_failure(f, mr__results_walk(f->directory, keep_file, f, &tally));
     if (rc == 0 && tally.files) rc = report(f, &tally);
     if (rc < 0 || tally.files == 0) file_remove_tree(f->parent);
-    free(own);
     free(f->directory);
     free(f->parent);
     return rc;

@@ -5,7 +5,6 @@
 #include <unistd.h>
 
 #include "mr/input/csv.h"
-#include "mr/shuffle/shuffle.h"
 #include "mr/task/compress.h"
 #include "mr/job/account.h"
 #include "mr/job/query.h"

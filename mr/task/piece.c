@@ -54,7 +54,7 @@ static int copy_runs(const struct piece_work *w, const struct run_source *runs, 
                      struct piece *sum)
 {
     const struct task *t = w->task;
-    char *name = str_printf("%s-%u-%u", t->phase == SCHED_MAP ? "map" : "reduce", t->no, t->attempt);
+    SCOPED_TEXT name = str_printf("%s-%u-%u", t->phase == SCHED_MAP ? "map" : "reduce", t->no, t->attempt);
     struct merge_options o = {
         .dir = w->at->dir, .name = name, .memory = w->job->memory, .touch = w->touch, .arg = w->arg};
     struct merge *in = NULL;
@@ -66,7 +66,6 @@ static int copy_runs(const struct piece_work *w, const struct run_source *runs, 
         sum->pairs += mr__merge_records(in);
         mr__merge_close(in);
     }
-    free(name);
     return rc;
 }
 
@@ -92,9 +91,9 @@ static void write_piece(const struct piece_work *w, const struct run_source *run
     struct piece piece = {.map = w->task->no, .attempt = w->task->attempt};
     struct format format = w->job->format;
     struct counters written = {0};
-    struct buf unreported = {0}; /* If the fault lasts, the task that makes the part meets it too. */
+    SCOPED_BUF unreported = {0}; /* If the fault lasts, the task that makes the part meets it too. */
     struct part out;
-    char *path = mr__piece_path(w->job->attempts, &piece);
+    SCOPED_TEXT path = mr__piece_path(w->job->attempts, &piece);
 
     bool has_header =
         starts_part(w->job, piece.map) && mr__part_has_header(&format, mr__job_part_of_task(w->job, piece.map));
@@ -113,8 +112,6 @@ static void write_piece(const struct piece_work *w, const struct run_source *run
         discard(path);
     }
     mr__counters_free(&written);
-    buf_free(&unreported);
-    free(path);
 }
 
 void mr__piece_write(const struct piece_work *w)
@@ -132,12 +129,11 @@ void mr__piece_write(const struct piece_work *w)
 
 static int append_piece(const struct piece_work *w, const struct piece *piece, struct part *out, struct piece *sum)
 {
-    char *path = mr__piece_path(w->job->attempts, piece);
+    SCOPED_TEXT path = mr__piece_path(w->job->attempts, piece);
     int rc = mr__part_append(out, path, piece->bytes, piece->records);
     sum->run_bytes += piece->run_bytes;
     sum->pairs += piece->pairs;
     w->touch(w->arg);
-    free(path);
     return rc;
 }
 
@@ -161,9 +157,8 @@ static void discard_pieces(const struct piece_work *w)
     LISTING(listing, w->job->attempts);
     while (listing_next(&listing)) {
         if (!str_starts_with(listing.name, PREFIX)) continue;
-        char *path = str_printf("%s/%s", w->job->attempts, listing.name);
+        SCOPED_TEXT path = str_printf("%s/%s", w->job->attempts, listing.name);
         discard(path);
-        free(path);
         w->touch(w->arg);
     }
 }
@@ -175,7 +170,7 @@ int mr__pieces_join(const struct piece_work *w)
     struct format format = w->job->format;
     struct piece sum = {0};
     struct part out;
-    char *path = mr__reduce_output(w->job->attempts, t->no, t->attempt);
+    SCOPED_TEXT path = mr__reduce_output(w->job->attempts, t->no, t->attempt);
 
     check(t->phase == SCHED_REDUCE && t->uses_pieces);
     bool has_header = mr__part_has_header(&format, t->no) && !(t->pieces_n && starts_part(w->job, t->pieces[0].map));
@@ -192,6 +187,5 @@ int mr__pieces_join(const struct piece_work *w)
         discard_pieces(w);
         result->outcome = TASK_STARVED;
     }
-    free(path);
     return rc;
 }

@@ -56,26 +56,24 @@ struct copies {
 static int provide_entry(void *arg, const struct mr_tree_entry *e)
 {
     const struct copies *roots = arg;
-    char *cached = str_printf("%s%s", roots->cached, e->suffix), *target = str_printf("%s%s", roots->target, e->suffix);
+    SCOPED_TEXT cached = str_printf("%s%s", roots->cached, e->suffix),
+                target = str_printf("%s%s", roots->target, e->suffix);
     off_t size = 0;
     int rc = e->is_directory ? file_make_directories(cached, S_IRWXU, S_IRWXU) : refresh_cache(e->path, cached, &size);
     if (rc == 0 && e->is_directory)
         rc = file_make_directories(target, S_IRWXU, S_IRWXU);
     else if (rc == 0 && (size <= COPIED_BYTES || link(cached, target) < 0))
         rc = mr__copy_file(cached, target, false);
-    free(target);
-    free(cached);
     return rc;
 }
 
 static int provide_file(const struct private_dirs *p, const char *dir, uint32_t index, struct buf *why)
 {
-    char *source = mr__shipped_path(&p->job, index);
+    SCOPED_TEXT source = mr__shipped_path(&p->job, index);
     struct copies roots = {.cached = str_printf("%s/file-%u-%u", dir, p->job.files.copy, index),
                            .target = str_printf("%s/%s", p->work, mr__shipped_name(&p->job, index))};
     int rc = mr__tree_walk(source, provide_entry, &roots, why);
     if (rc < 0) buf_printf(why, " (while filling %s)", dir);
-    free(source);
     free(roots.target);
     free(roots.cached);
     return rc;
@@ -97,11 +95,10 @@ static int enter_work(struct private_dirs *p, const char *dir, struct buf *why)
     p->previous_directory = open(".", O_PATH | O_CLOEXEC);
     if (chdir(p->work) < 0) return -errno;
     const char *inherited = getenv("PATH");
-    char *path = str_printf("%s:%s", p->work, inherited ? inherited : "/usr/bin:/bin");
+    SCOPED_TEXT path = str_printf("%s:%s", p->work, inherited ? inherited : "/usr/bin:/bin");
     mr__private_set(p, "PATH", path);
     mr__private_set(p, "PWD", p->work);
     p->job.cwd = p->work;
-    free(path);
     return 0;
 }
 

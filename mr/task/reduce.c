@@ -11,7 +11,6 @@
 #include "mr/task/reporter.h"
 #include "mr/task/stream.h"
 #include "mr/rows/apps/apps.h"
-#include "mr/util.h"
 
 #define FEED_BYTES  (64u * 1024)
 #define TOUCH_PAIRS 1024u

@@ -25,11 +25,9 @@
 static uint64_t written_by(pid_t pid)
 {
     static const char label[] = "wchar: ";
-    char *text = descendant_read(pid, "io");
+    SCOPED_TEXT text = descendant_read(pid, "io");
     const char *field = text ? strstr(text, label) : NULL;
-    uint64_t bytes = field ? strtoull(field + strlen(label), NULL, 0) : 0;
-    free(text);
-    return bytes;
+    return field ? strtoull(field + strlen(label), NULL, 0) : 0;
 }
 
 /* A process inherits the count of each child that it has waited for. */
@@ -49,7 +47,7 @@ static int reserve(const char *directory, uint64_t bytes)
     /* A reservation that cannot succeed might still fill the disk for a moment. */
     if (statvfs(directory, &fs) == 0 && fs.f_blocks && fs.f_bfree * fs.f_frsize < bytes) return -ENOSPC;
     if (getrlimit(RLIMIT_FSIZE, &limit) == 0) bytes = min_u64(bytes, limit.rlim_cur);
-    char *path = str_printf("%s/" MR_PROBE_PREFIX "XXXXXX", directory);
+    SCOPED_TEXT path = str_printf("%s/" MR_PROBE_PREFIX "XXXXXX", directory);
     int fd = mkostemp(path, O_CLOEXEC);
     int rc = fd < 0 ? -errno : -posix_fallocate(fd, 0, (off_t)bytes);
     if (rc == 0) rc = file_sync(fd);
@@ -58,22 +56,19 @@ static int reserve(const char *directory, uint64_t bytes)
         close(fd);
         unlink(path);
     }
-    free(path);
     return rc;
 }
 
 static int reserve_names(const char *directory)
 {
-    char *probe = str_printf("%s/" MR_PROBE_PREFIX "XXXXXX", directory);
+    SCOPED_TEXT probe = str_printf("%s/" MR_PROBE_PREFIX "XXXXXX", directory);
     bool made = mkdtemp(probe) != NULL;
     int rc = made ? 0 : -errno;
     for (unsigned i = 1; i < MARGIN_FILES && rc == 0; i++) {
-        char *path = str_printf("%s/%u", probe, i);
+        SCOPED_TEXT path = str_printf("%s/%u", probe, i);
         if (mkdir(path, S_IRWXU) < 0) rc = -errno;
-        free(path);
     }
     if (made) file_remove_tree(probe);
-    free(probe);
     return rc;
 }
 

@@ -162,10 +162,9 @@ static bool choose_markers(struct survey *s)
 
 static void list_value(struct survey *s, struct slice value)
 {
-    struct buf why = {0};
+    SCOPED_BUF why = {0};
     buf_printf(&why, "the mapper's output has a value that cannot be summed: '%s'", text_show(value).text);
     mr__survey_bad_record(s, buf_slice(&why));
-    buf_free(&why);
 }
 
 /* An empty field shows as two adjacent separators, or as one at either end. */

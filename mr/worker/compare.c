@@ -8,7 +8,6 @@
 #include <unistd.h>
 
 #include "mr/job/msg.h"
-#include "mr/util.h"
 
 struct comparison {
     struct worker *worker; /* NULL: the result is no longer wanted */

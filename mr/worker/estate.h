@@ -6,21 +6,16 @@
 #ifndef QFS_MR_ESTATE_H
 #define QFS_MR_ESTATE_H
 
+#include "mr/plan/state/workdir.h"
 #include "mr/task/task.h"
-
-#define MR_ESTATE_NAME "outputs"
 
 int mr__estate_begin(const char *dir, const char *job);            /* a descriptor, or -errno */
 int mr__estate_add(int fd, const struct buf *result);
-bool mr__estate_is_of(const char *dir, const char *job);           /* there is a list, and it is of that job */
-bool mr__estate_is_empty(const char *dir);                         /* it names no output, or there is none */
 /* Its results one by one: who reads them from a slow disk has other things to do meanwhile. */
 struct estate;
 struct estate *mr__estate_open(const char *dir, const char *job, uint32_t parts);
 /* False: that was all. *whole: the output, of `parts` partitions, is there and not cut; the others do not count. */
 bool mr__estate_next(struct estate *e, struct task_result *r, bool *whole);
 void mr__estate_close(struct estate *e);               /* NULL is allowed */
-/* Removes its maker's scratch files. */
-void mr__estate_tidy(const char *dir);
 
 #endif

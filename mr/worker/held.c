@@ -6,7 +6,7 @@
 
 #include "mr/job/msg.h"
 #include "mr/util.h"
-#include "mr/worker/workdir.h"
+#include "mr/plan/state/workdir.h"
 
 #define DYING_NS  (1 * NS_PER_S) /* so long the kernel may take to end a process whose connection is broken already */
 #define RETRY_NS  (20 * NS_PER_MS)
@@ -97,9 +97,8 @@ static void adopt_if_dead(void *arg, const char *path) { adopt(arg, str_printf("
 
 void mr__worker_adopt_all(struct worker *w)
 {
-    char *base = str_printf("%.*s", (int)(strrchr(w->dir, '/') - w->dir), w->dir);
+    SCOPED_TEXT base = str_printf("%.*s", (int)(strrchr(w->dir, '/') - w->dir), w->dir);
     mr__workdir_each(base, adopt_if_dead, w);
-    free(base);
     worker_arm(w, &w->adopt, 0);
 }
 

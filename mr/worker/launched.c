@@ -182,20 +182,18 @@ static bool has_input(char *const *arguments, const char *directory)
 {
     if (!*arguments[LAUNCHED_INPUT]) return true;
     struct moved moved = mr__moved(arguments[LAUNCHED_JOB], directory);
-    char *path = mr__repath(arguments[LAUNCHED_INPUT], &moved);
+    SCOPED_TEXT path = mr__repath(arguments[LAUNCHED_INPUT], &moved);
     int err = access(path, R_OK) < 0 ? -errno : 0;
     if (err && is_live(directory))
         mr__worker_report("cannot read the input %s: %s; is the filesystem mounted there?", path, err_text(err));
-    free(path);
     return err == 0;
 }
 
 static bool use_identity(const char *path)
 {
     struct identity identity;
-    struct buf unused = {0};
+    SCOPED_BUF unused = {0};
     bool usable = path && io_identity_check(path, &identity, &unused) == 0 && identity.role != ROLE_READ_ONLY;
-    buf_free(&unused);
     return usable && setenv(IO_IDENTITY_ENV, path, 1) == 0;
 }
 
@@ -203,12 +201,11 @@ static bool use_identity(const char *path)
 static bool choose_identity(const char *coordinators, const char *directory, mr_identity_fn *identity_of_mount)
 {
     if (!*coordinators) return unsetenv(IO_IDENTITY_ENV) == 0;
-    char *mounts = identity_of_mount(directory);
+    SCOPED_TEXT mounts = identity_of_mount(directory);
     bool found = use_identity(io_identity_path()) || use_identity(coordinators) || use_identity(mounts);
     if (!found)
         mr__worker_report("the job uses TLS, and this user has no identity there that may write; install one as %s",
                           coordinators);
-    free(mounts);
     return found;
 }
 
@@ -222,13 +219,11 @@ static bool receive_block(struct buf *block)
 
 static bool receive_secrets(bool needs_key)
 {
-    struct buf block = {0}, key = {0};
+    SCOPED_BUF block = {0}, key = {0};
     char **entries = receive_block(&block) && receive_block(&key) ? mr__environment_import(buf_slice(&block)) : NULL;
     if (entries) environ = entries;
     int rc = entries && needs_key ? mr__job_key_use(buf_slice(&key)) : 0;
     if (rc < 0) mr__worker_report("cannot keep the job's key: %s", err_text(rc));
-    buf_free(&block);
-    buf_free(&key);
     return entries && rc == 0;
 }
 
@@ -257,7 +252,7 @@ int mr_launched(int count, char *const *arguments, mr_identity_fn *identity_of_m
         .watches_stdin = *arguments[LAUNCHED_STDIN] != 0,
     };
     bool keyed = strcmp(arguments[LAUNCHED_IDENTITY], MR_LAUNCHED_KEY) == 0;
-    char *directory = locate_job(arguments[LAUNCHED_JOB]);
+    SCOPED_TEXT directory = locate_job(arguments[LAUNCHED_JOB]);
     if (directory && may_write(directory) && has_input(arguments, directory) &&
         (keyed ? setup.watches_stdin || find_key(directory)
                : choose_identity(arguments[LAUNCHED_IDENTITY], directory, identity_of_mount))) {
@@ -265,6 +260,5 @@ int mr_launched(int count, char *const *arguments, mr_identity_fn *identity_of_m
         setup.options.job = directory;
         if (!setup.watches_stdin || receive_secrets(keyed)) mr__worker_supervise(&setup);
     }
-    free(directory);
     return MR_EXIT_OK;
 }

@@ -41,12 +41,11 @@ void mr__worker_send(struct worker *w, uint8_t type, const struct buf *payload)
 void mr__worker_beat(struct timer *t)
 {
     struct worker *w = t->arg;
-    struct buf b = {0};
+    SCOPED_BUF b = {0};
     put_u64(&b, w->bytes);
     put_u64(&b, w->reduce ? w->weight : 0);
     if (w->beats) mr__worker_send(w, MR_BEAT, &b);
     if (w->comparison) mr__worker_send(w, MR_COMPARING, &(struct buf){0});
-    buf_free(&b);
     w->bytes = 0;
     worker_arm(w, t, worker_now(w) + w->job.beat_ns);
 }
@@ -184,7 +183,7 @@ static void on_frame(struct conn *c, uint8_t type, struct slice payload)
 static void on_open(struct conn *c)
 {
     struct worker *w = c->arg;
-    struct buf b = {0};
+    SCOPED_BUF b = {0};
     w->reached = true;
     worker_arm(w, &w->silence, worker_now(w) + silence_ns(w));
     put_u32(&b, MR_PROTOCOL);
@@ -195,7 +194,6 @@ static void on_open(struct conn *c)
     put_slice16(&b, slice_str(w->known ? w->job.id : ""));
     put_slice16(&b, slice_str(mr__machine_name()));
     mr__worker_send(w, MR_HELLO, &b);
-    buf_free(&b);
 }
 
 /* What it has read of a long list is a sign of life: it answers beats only. */
@@ -268,10 +266,9 @@ void mr__worker_dial(struct worker *w)
 /* `look` is NULL if the job's directory cannot be read. */
 struct addresses mr__worker_addresses(const struct worker *w, const struct job_look *look)
 {
-    char *host = mr__this_host();
+    SCOPED_TEXT host = mr__this_host();
     struct addresses list = {0};
     if (look && look->address) list = mr__addresses_for(look->address, host, w->o->coordinator);
-    free(host);
     return list;
 }
 

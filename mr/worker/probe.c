@@ -70,13 +70,12 @@ static void on_deadline(struct timer *t)
 {
     struct probe *p = t->arg;
     struct worker *w = p->worker;
-    struct buf b = {0};
+    SCOPED_BUF b = {0};
     put_u32(&b, p->target);
     put_slice16(&b, slice_str(p->address));
     put_slice16(&b, slice_str(err_text(p->error)));
     end(p);
     mr__worker_send(w, MR_BLOCKED, &b);
-    buf_free(&b);
 }
 
 int mr__worker_take_probe(struct worker *w, struct slice payload)

@@ -14,7 +14,6 @@
 
 #include "mr/job/msg.h"
 #include "mr/job/excerpts.h"
-#include "mr/util.h"
 #include "mr/worker/worker.h"
 #include "util/caller.h"
 #include "util/suspend.h"

@@ -41,13 +41,12 @@ struct supervisor {
 
 void mr__worker_report(const char *format, ...)
 {
-    struct buf text = {0};
+    SCOPED_BUF text = {0};
     va_list args;
     va_start(args, format);
     buf_vprintf(&text, format, args);
     va_end(args);
     mr__say("%s%s: %s", &MR_REPORT_PREFIX[strlen(OWN_PREFIX)], mr__machine_name(), (const char *)text.p);
-    buf_free(&text);
 }
 
 /* With --listen HOST:PORT, the slots use consecutive ports. */
@@ -136,9 +135,8 @@ static void reap(struct supervisor *s)
         s->pids[slot] = 0;
         s->running--;
         if (is_crash(status) && !s->signal_at && s->restarts++ < RESTARTS_PER_SLOT * s->setup->settings.slots) {
-            char *text = str_printf("a worker was killed by signal %d and was replaced", WTERMSIG(status));
+            SCOPED_TEXT text = str_printf("a worker was killed by signal %d and was replaced", WTERMSIG(status));
             print_once(s, text);
-            free(text);
             start_slot(s, slot);
         } else if (status != 0) {
             s->code = MR_EXIT_FAILED;

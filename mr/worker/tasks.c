@@ -24,7 +24,7 @@ void mr__worker_forget_reduce(struct worker *w)
 static void on_result(void *arg, struct task_result *r)
 {
     struct worker *w = arg;
-    struct buf b = {0};
+    SCOPED_BUF b = {0};
     bool all_told = w->beats && w->told == w->held_n;
     mr__worker_forget_reduce(w);
     mr__result_encode(&b, r);
@@ -33,7 +33,6 @@ static void on_result(void *arg, struct task_result *r)
     mr__step_point("worker");
     if (w->welcome) mr__worker_send(w, MR_RESULT, &b);
     mr__step_point("worker");
-    buf_free(&b);
     mr__result_free(r);
 }
 
@@ -111,14 +110,13 @@ static int take_locate(struct worker *w, struct slice payload)
     struct locality locality;
     struct buf b = {0};
     if (!reader_done(&r)) return -EBADMSG;
-    char *path = mr__str(name);
+    SCOPED_TEXT path = mr__str(name);
     mr__repath_in(&path, &w->moved);
     bool is_known = mr__where_is_range(path, 0, 0, &locality);
     put_u64(&b, is_known ? locality.cluster : 0);
     put_u64(&b, is_known ? locality.reader : 0);
     mr__worker_send(w, MR_READER, &b);
     buf_free(&b);
-    free(path);
     return 0;
 }
 

@@ -25,7 +25,7 @@
 #include "mr/plan/state/address.h"
 #include "mr/loop.h"
 #include "mr/util.h"
-#include "mr/worker/workdir.h"
+#include "mr/plan/state/workdir.h"
 #include "util/boot_id.h"
 
 /* The same files under the same names: this boot, this user, this mount namespace. */

@@ -76,10 +76,10 @@ PUBLIC = ("admin/backup/undelete/choice.h admin/backup/undelete/mounted.h admin/
           "raft/log/segment_size.h raft/stripe.h raft/trial.h")
 
 
-def ordered(top: str, layers: str, leaves: str, upward: dict[str, str]) -> dict[str, str]:
-    """Lets each of the layers include the earlier ones, and each leaf all layers. The exceptions may only shrink."""
+def ordered(top: str, layers: str, leaves: str) -> dict[str, str]:
+    """Lets each of the layers include the earlier ones, and each leaf all layers."""
     names = layers.split()
-    rows = {name: [*names[:i], upward.get(name, "")] for i, name in enumerate(names)}
+    rows = {name: names[:i] for i, name in enumerate(names)}
     rows |= {leaf: names for leaf in leaves.split()}
     return {f"{top}/{name}": " ".join([".", *allowed]) for name, allowed in rows.items()}
 
@@ -107,8 +107,7 @@ SUBFOLDERS = {
     "mount/quickstat": ". caller",
     "mount/restart": ". caller kernel ops",
     "mount/session": ". caller kernel ops",
-    **ordered("mr", "sched cells job input shuffle plan rows define task worker coordinator", "each join lab",
-              upward={"plan": "worker/workdir.h"}),
+    **ordered("mr", "sched cells job input shuffle plan rows define task worker coordinator", "each join lab"),
     "cli/admin": ". backup/catalog.h",
     "cli/backup": ".",
     "cli/kv": ".",

@@ -2,7 +2,6 @@
 #include "mr/job/programs/environment.h"
 
 #include <ctype.h>
-#include <stdlib.h>
 #include <unistd.h>
 
 #include "mr/job/programs/script.h"
@@ -71,10 +70,9 @@ bool mr__job_runs_commands(const struct job *j)
 
 static void add_file(void *source, const char *word, const char *path)
 {
-    struct buf content = {0};
+    SCOPED_BUF content = {0};
     if (file_read(path, SEARCHED_BYTES, &content) == 0) put_bytes(source, buf_slice(&content));
     put_u8(source, '\n');
-    buf_free(&content);
 }
 
 static int add_entry(void *source, const struct mr_tree_entry *e)
@@ -112,16 +110,14 @@ static bool mentions(struct slice source, struct slice name)
 /* --set replaces the variable in every task. */
 static bool is_parameter(const struct job *j, struct slice name)
 {
-    char *text = mr__str(name);
-    bool set = mr__format_param(&j->format, text) != NULL;
-    free(text);
-    return set;
+    SCOPED_TEXT text = mr__str(name);
+    return mr__format_param(&j->format, text) != NULL;
 }
 
 struct environment_digest mr__environment_digest(const struct job *j)
 {
     struct environment_digest digest = {0};
-    struct buf source = {0};
+    SCOPED_BUF source = {0};
     uint64_t salt = hash64(1, j->id, strlen(j->id));
 
     put_u8(&source, '\n');
@@ -129,9 +125,8 @@ struct environment_digest mr__environment_digest(const struct job *j)
     add_program(&source, j->combine, j);
     add_program(&source, j->reduce, j);
     for (uint32_t i = 0; i < j->files.count; i++) {
-        char *path = mr__shipped_path(j, i);
+        SCOPED_TEXT path = mr__shipped_path(j, i);
         mr__tree_walk(path, add_entry, &source, NULL);
-        free(path);
     }
     for (char **entry = environ; entry && *entry; entry++) {
         struct slice name = slice_of(*entry, strcspn(*entry, "="));
@@ -140,6 +135,5 @@ struct environment_digest mr__environment_digest(const struct job *j)
         digest.all ^= hash;
         if (is_listed(*entry, locale_variables) || mentions(buf_slice(&source), name)) digest.used ^= hash;
     }
-    buf_free(&source);
     return digest;
 }

@@ -35,10 +35,8 @@ static int check_first_line(const char *path, char *line, struct buf *why)
 
 int mr__script_check(const char *path, struct buf *why)
 {
-    char *line = file_first_line(path);
-    int rc = line ? check_first_line(path, line, why) : 0;
-    free(line);
-    return rc;
+    SCOPED_TEXT line = file_first_line(path);
+    return line ? check_first_line(path, line, why) : 0;
 }
 
 struct search {
@@ -61,12 +59,10 @@ static void search_path(const struct search *s, const char *word)
     bool found = false;
     for (const char *dirs = getenv("PATH"); dirs && *dirs && !found;) {
         size_t n = strcspn(dirs, ":");
-        char *path = str_printf("%.*s/%s", (int)n, dirs, word);
+        SCOPED_TEXT path = str_printf("%.*s/%s", (int)n, dirs, word);
         found = has_content(path);
-        char *line = found ? file_first_line(path) : NULL;
+        SCOPED_TEXT line = found ? file_first_line(path) : NULL;
         if (line && strncmp(line, "#!", 2) == 0) s->each(s->arg, word, path);
-        free(line);
-        free(path);
         dirs += n + (dirs[n] == ':');
     }
 }
@@ -78,9 +74,8 @@ static char *resolve(const char *cwd, const char *word)
     const char *value = n == 1 && *word == '~' ? getenv("HOME") : NULL;
     if (*word == '$') {
         const char *start = word + 1 + (word[1] == '{');
-        char *name = mr__str(slice_of(start, strcspn(start, "}/")));
+        SCOPED_TEXT name = mr__str(slice_of(start, strcspn(start, "}/")));
         value = strcmp(name, "PWD") == 0 ? cwd : getenv(name);
-        free(name);
     }
     const char *head = value ? value : word;
     const char *tail = value ? word + n : "";
@@ -98,12 +93,11 @@ static char *locate(const struct search *s, const char *word)
 
 static void visit_word(const struct search *s, const char *word)
 {
-    char *path = locate(s, word);
+    SCOPED_TEXT path = locate(s, word);
     if (strncmp(path, "/dev/std", strlen("/dev/std")) != 0 && has_content(path))
         s->each(s->arg, word, path);
     else if (!strchr(word, '/'))
         search_path(s, word);
-    free(path);
 }
 
 /* Handles the argument of `cd` and of Python's `-m`. */
@@ -114,11 +108,10 @@ static void visit_argument(struct search *s, struct slice previous, const char *
         free(s->entered);
         s->entered = target;
     } else if (slice_eq(previous, slice_str("-m"))) {
-        char *file = str_printf("%s.py", word);
+        SCOPED_TEXT file = str_printf("%s.py", word);
         for (size_t i = 0; word[i]; i++)
             if (file[i] == '.') file[i] = '/';
         visit_word(s, file);
-        free(file);
     }
 }
 
@@ -151,7 +144,7 @@ static bool is_output(const struct search *s, const char *word)
 /* Visits the words of `command`, and collects in `nested` those that may be commands themselves. */
 static void visit_command(struct search *s, const char *command, struct buf *nested)
 {
-    struct buf word = {0};
+    SCOPED_BUF word = {0};
     struct slice previous = slice_str("");
     while (*command) {
         size_t gap = strspn(command, BREAKS);
@@ -166,7 +159,6 @@ static void visit_command(struct search *s, const char *command, struct buf *nes
         previous = slice_of(start, (size_t)(command - start));
         if (strpbrk(text, BREAKS)) buf_printf(nested, "%s\n", text);
     }
-    buf_free(&word);
 }
 
 void mr__script_files(const char *command, const char *cwd, script_file_fn *each, void *arg)
@@ -174,11 +166,10 @@ void mr__script_files(const char *command, const char *cwd, script_file_fn *each
     struct search s = {.cwd = cwd ? cwd : "", .each = each, .arg = arg};
     char *text = str_printf("%s", command);
     for (unsigned level = 0; level <= NESTING_MAX; level++) {
-        struct buf nested = {0};
+        SCOPED_BUF nested = {0};
         visit_command(&s, text, &nested);
         free(text);
         text = mr__str(buf_slice(&nested));
-        buf_free(&nested);
     }
     buf_free(&s.outputs);
     free(s.entered);
@@ -188,10 +179,9 @@ void mr__script_files(const char *command, const char *cwd, script_file_fn *each
 static void refuse_crlf(void *why, const char *word, const char *path)
 {
     const char *suffix = strrchr(path, '.');
-    char *line = suffix && strcmp(suffix, ".sh") == 0 ? file_first_line(path) : NULL;
+    SCOPED_TEXT line = suffix && strcmp(suffix, ".sh") == 0 ? file_first_line(path) : NULL;
     if (line && strchr(line, '\r') && ((struct buf *)why)->n == 0)
         buf_printf(why, "the script %s has CRLF line ends, which a shell misreads; convert it with dos2unix", path);
-    free(line);
 }
 
 int mr__script_check_line_ends(const char *command, const char *cwd, struct buf *why)

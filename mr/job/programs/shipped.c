@@ -8,7 +8,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "mr/job/programs/script.h"
 #include "mr/job/programs/tree.h"
 #include "mr/util.h"
 
@@ -51,18 +50,15 @@ static int check_file(const struct shipped *earlier, const char *given, const ch
 
 int mr__shipped_check_output(const struct job *j, const char *output, struct buf *why)
 {
-    char *copy = str_printf("%s", output), *parent = j->files.count ? realpath(dirname(copy), NULL) : NULL;
+    SCOPED_TEXT copy = str_printf("%s", output), parent = j->files.count ? realpath(dirname(copy), NULL) : NULL;
     int rc = 0;
     for (uint32_t i = 0; parent && i < j->files.count && rc == 0; i++) {
-        char *path = realpath(j->files.paths[i], NULL);
+        SCOPED_TEXT path = realpath(j->files.paths[i], NULL);
         if (path && strncmp(parent, path, strlen(path)) == 0 && strchr("/", parent[strlen(path)])) {
             buf_printf(why, "the output is inside --file %s; choose an --output outside it", j->files.paths[i]);
             rc = -EINVAL;
         }
-        free(path);
     }
-    free(parent);
-    free(copy);
     return rc;
 }
 
@@ -157,10 +153,8 @@ char *mr__shipped_path(const struct job *j, uint32_t index) { return path_in(j, 
 
 static int store_entry(void *root, const struct mr_tree_entry *e)
 {
-    char *to = str_printf("%s%s", (const char *)root, e->suffix);
-    int rc = e->is_directory ? file_make_directories(to, S_IRWXU, e->mode | S_IRWXU) : mr__copy_file(e->path, to, true);
-    free(to);
-    return rc;
+    SCOPED_TEXT to = str_printf("%s%s", (const char *)root, e->suffix);
+    return e->is_directory ? file_make_directories(to, S_IRWXU, e->mode | S_IRWXU) : mr__copy_file(e->path, to, true);
 }
 
 static int sync_entry(void *unused, const struct mr_tree_entry *e)
@@ -186,17 +180,14 @@ static int store_file(const struct job *j, uint32_t epoch, uint32_t index, const
 int mr__shipped_store(struct job *j, uint32_t epoch, struct buf *why)
 {
     if (j->files.count == 0) return 0;
-    char *home = mr__job_home(j), *directory = str_printf("%s/files-%u", home, epoch);
-    char *incomplete = str_printf("%s.new", directory);
+    SCOPED_TEXT home = mr__job_home(j), directory = str_printf("%s/files-%u", home, epoch);
+    SCOPED_TEXT incomplete = str_printf("%s.new", directory);
     int rc = file_make_directories(incomplete, 0777, 0777);
     for (uint32_t i = 0; i < j->files.count && rc == 0; i++) rc = store_file(j, epoch, i, incomplete, why);
     if (rc == 0) rc = file_sync_directory(incomplete);
     if (rc == 0 && rename(incomplete, directory) < 0) rc = -errno;
     if (rc < 0 && why->n == 0) buf_printf(why, "cannot write to the job's directory %s: %s", home, err_text(rc));
     if (rc == 0) j->files.copy = epoch + 1;
-    free(incomplete);
-    free(directory);
-    free(home);
     return rc;
 }
 
@@ -206,13 +197,11 @@ int mr__shipped_store(struct job *j, uint32_t epoch, struct buf *why)
 char *mr__shipped_find(const struct job *j, const char *name)
 {
     struct stat st;
-    char *first = mr__str(slice_of(name, strcspn(name, "/")));
+    SCOPED_TEXT first = mr__str(slice_of(name, strcspn(name, "/")));
     uint32_t index = find(&j->files, first);
-    char *root = index < j->files.count ? mr__shipped_path(j, index) : NULL;
+    SCOPED_TEXT root = index < j->files.count ? mr__shipped_path(j, index) : NULL;
     const char *rest = name + strlen(first);
     char *path = root ? str_printf("%s%s", root, rest) : NULL;
-    free(root);
-    free(first);
     if (path && (stat(path, &st) == 0 ? S_ISREG(st.st_mode) : !*rest)) return path;
     free(path);
     return NULL;

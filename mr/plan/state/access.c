@@ -22,23 +22,21 @@
 /* Removes the attribute from `to` if `from` lacks it. */
 static int copy_attribute(const char *from, const char *source_name, const char *to, const char *name)
 {
-    char *value = xmalloc(XATTR_SIZE_MAX);
+    SCOPED_TEXT value = xmalloc(XATTR_SIZE_MAX);
     ssize_t n = lgetxattr(from, source_name, value, XATTR_SIZE_MAX);
     int rc = n < 0 ? -errno : 0;
     if (n >= 0 && lsetxattr(to, name, value, (size_t)n, 0) < 0) rc = -errno;
     if (rc == -ENODATA) rc = lgetxattr(to, name, NULL, 0) >= 0 && lremovexattr(to, name) < 0 ? -errno : 0;
-    free(value);
     return n < 0 && rc == -EOPNOTSUPP ? 0 : rc;
 }
 
 /* A user may not set every attribute that can be read, so failures are ignored. */
 static void copy_other_attributes(const char *from, const char *to)
 {
-    char *names = xmalloc(XATTR_LIST_MAX);
+    SCOPED_TEXT names = xmalloc(XATTR_LIST_MAX);
     ssize_t n = llistxattr(from, names, XATTR_LIST_MAX);
     for (ssize_t at = 0; at < n; at += (ssize_t)strlen(names + at) + 1)
         if (strncmp(names + at, ACL_PREFIX, strlen(ACL_PREFIX)) != 0) copy_attribute(from, names + at, to, names + at);
-    free(names);
 }
 
 static bool group_matters(const char *path, const struct stat *st)
@@ -111,10 +109,8 @@ static char *find_model(const char *directory, const char *name, struct stat *st
 int mr__access_succeed(const char *fresh, const char *output, const char *name, struct buf *why)
 {
     struct stat wanted;
-    char *model = find_model(output, name, &wanted);
-    int rc = model ? copy_access(model, &wanted, fresh, why) : inherit(output, fresh);
-    free(model);
-    return rc;
+    SCOPED_TEXT model = find_model(output, name, &wanted);
+    return model ? copy_access(model, &wanted, fresh, why) : inherit(output, fresh);
 }
 
 static int copy_directory_access(const char *from, const struct stat *wanted, const char *to, struct buf *why)
@@ -133,9 +129,8 @@ int mr__access_carry_over(const char *output, const char *fresh, bool has_parts,
     int rc = 0;
     while (rc == 0 && listing_next(&dir)) {
         if (!(has_parts && mr__is_part(dir.name)) && !mr__is_output_record(dir.name)) continue;
-        char *path = str_printf("%s/%s", fresh, dir.name);
+        SCOPED_TEXT path = str_printf("%s/%s", fresh, dir.name);
         if (is_file(path, &st)) rc = mr__access_succeed(path, output, dir.name, why);
-        free(path);
     }
     if (rc == 0) rc = dir.err;
     return rc < 0 ? rc : copy_directory_access(output, &wanted, fresh, why);
@@ -185,9 +180,8 @@ static uint64_t birth_ns(const char *path)
 static bool is_borrowed(const struct mr_result *result)
 {
     if (result->st->st_nlink == 1) return false;
-    char *attempt = mr__str(slice_of(result->path, strlen(result->path) - strlen(result->name)));
+    SCOPED_TEXT attempt = mr__str(slice_of(result->path, strlen(result->path) - strlen(result->name)));
     uint64_t began = birth_ns(attempt);
-    free(attempt);
     return !began || birth_ns(result->path) < began;
 }
 
@@ -195,37 +189,31 @@ int mr__access_replace_file(const struct mr_result *result, const char *output, 
 {
     struct stat wanted;
     if (!S_ISREG(result->st->st_mode) || is_borrowed(result)) return 0;
-    char *target = str_printf("%s/%s", output, result->name), *parent = mr__str(mr__parent(target));
-    char *model = find_model(parent, basename(target), &wanted);
+    SCOPED_TEXT target = str_printf("%s/%s", output, result->name), parent = mr__str(mr__parent(target));
+    SCOPED_TEXT model = find_model(parent, basename(target), &wanted);
     if (model) wanted.st_mode = apply_choice(wanted.st_mode, result);
     int rc = model ? copy_access(model, &wanted, result->path, why) : inherit(parent, result->path);
     if (rc == 0 && !model) rc = impose_choice(result, result->path);
-    free(model);
-    free(parent);
-    free(target);
     return rc;
 }
 
 int mr__access_replace_directory(const struct mr_result *result, const char *output, const char *fresh, struct buf *why)
 {
     struct stat wanted;
-    char *old = str_printf("%s/%s", output, result->name);
+    SCOPED_TEXT old = str_printf("%s/%s", output, result->name);
     int rc = 0;
     if (lstat(old, &wanted) == 0 && S_ISDIR(wanted.st_mode)) {
         wanted.st_mode = apply_choice(wanted.st_mode, result);
         rc = copy_directory_access(old, &wanted, fresh, why);
     }
-    free(old);
     return rc;
 }
 
 /* Returns true if root works in a directory of another user, and then sets *st to that of the parent of `path`. */
 static bool is_guest(const char *path, struct stat *st)
 {
-    char *parent = mr__str(mr__parent(path));
-    bool guest = geteuid() == 0 && stat(parent, st) == 0 && st->st_uid != 0;
-    free(parent);
-    return guest;
+    SCOPED_TEXT parent = mr__str(mr__parent(path));
+    return geteuid() == 0 && stat(parent, st) == 0 && st->st_uid != 0;
 }
 
 int mr__access_update_directory(const struct mr_result *result, const char *target)
@@ -257,12 +245,11 @@ void mr__access_hand_over_job(const struct jobdir *job)
     int fd = open(job->path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     if (fd < 0) return;
     /* That user could have put another directory in its place. */
-    char *journal = str_printf("%s/journal", basename(job->own));
+    SCOPED_TEXT journal = str_printf("%s/journal", basename(job->own));
     if (fstat(job->journal, &ours) == 0 && fstatat(fd, journal, &found, AT_SYMLINK_NOFOLLOW) == 0 &&
         found.st_dev == ours.st_dev && found.st_ino == ours.st_ino)
         give_directories(fd, ".", parent.st_uid);
     close(fd);
-    free(journal);
 }
 
 bool mr__access_adopt(const char *path, const struct stat *file, const struct stat *worker, const struct stat *job)

@@ -101,14 +101,13 @@ static void put_all_interfaces(struct buf *line, const char *listen)
 
 void mr__address_line(struct buf *line, const char *listen, bool advertised, const char *host)
 {
-    char *local = mr__address_local(listen);
+    SCOPED_TEXT local = mr__address_local(listen);
     buf_printf(line, "%s\t%s\t", local, host);
     if (address_is_wildcard(listen))
         put_all_interfaces(line, listen);
     else if (advertised)
         buf_printf(line, "%s", listen);
     put_u8(line, '\n');
-    free(local);
 }
 
 static struct slice take_field(struct slice *rest)

@@ -6,18 +6,16 @@
 #include <unistd.h>
 
 #include "mr/plan/state/jobdir.h"
+#include "mr/plan/state/jobfile.h"
 #include "mr/util.h"
-
-#define DESCRIPTION_MAX ((size_t)1024 * MIB)
 
 char *mr__chain_output(const char *path, size_t index) { return str_printf("%s/stage-%zu", path, index + 1); }
 
 uint32_t mr__chain_done(const char *path, uint32_t jobs)
 {
     for (; jobs > 0; jobs--) {
-        char *output = mr__chain_output(path, jobs - 1);
+        SCOPED_TEXT output = mr__chain_output(path, jobs - 1);
         bool present = access(output, F_OK) == 0;
-        free(output);
         if (present) break;
     }
     return jobs;
@@ -25,7 +23,7 @@ uint32_t mr__chain_done(const char *path, uint32_t jobs)
 
 char *mr__chain_live_job(const char *output)
 {
-    struct buf why = {0};
+    SCOPED_BUF why = {0};
     struct job_look look = {0};
     char *path = mr__jobdir_find(output, &why);
     if (path && (mr__jobdir_look(path, &look) < 0 || look.state != JOB_LIVE)) {
@@ -33,28 +31,22 @@ char *mr__chain_live_job(const char *output)
         path = NULL;
     }
     mr__look_free(&look);
-    buf_free(&why);
     return path;
 }
 
 bool mr__chain_read(const char *path, struct chainfile *out)
 {
-    char *name = str_printf("%s/job", path);
-    struct buf b = {0};
-    bool valid = file_read(name, DESCRIPTION_MAX, &b) == 0 && mr__chainfile_decode(buf_slice(&b), out) == 0;
-    buf_free(&b);
-    free(name);
-    return valid;
+    SCOPED_BUF b = {0};
+    return mr__description_read(path, &b) == 0 && mr__chainfile_decode(buf_slice(&b), out) == 0;
 }
 
 bool mr__chain_is(const char *path)
 {
-    char *name = str_printf("%s/job", path);
+    SCOPED_TEXT name = str_printf("%s/job", path);
     uint8_t start[16];
     int fd = open(name, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
     int64_t n = fd < 0 ? 0 : file_read_at(fd, start, sizeof start, 0);
     if (fd >= 0) close(fd);
-    free(name);
     return n > 0 && mr__chainfile_is(slice_of(start, (size_t)n));
 }
 
@@ -63,9 +55,8 @@ char *mr__chain_job(const char *path)
     struct chainfile f = {0};
     char *job = NULL;
     if (mr__chain_read(path, &f)) {
-        char *output = mr__chain_output(path, mr__chain_done(path, f.n));
+        SCOPED_TEXT output = mr__chain_output(path, mr__chain_done(path, f.n));
         job = mr__chain_live_job(output);
-        free(output);
     }
     mr__chainfile_free(&f);
     return job;

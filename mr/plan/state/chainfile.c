@@ -3,12 +3,10 @@
 
 #include <stdlib.h>
 
+#include "mr/plan/state/jobfile.h"
 #include "mr/util.h"
 
-/* as in jobfile.c */
-#define VERSION         7u
-#define VERSION_RESUMED 6u
-#define VERSION_READ    2u
+#define VERSION_READ 2u
 
 static const char magic[8] = {'Q', 'F', 'S', 'M', 'R', 'C', 'H', 'N'};
 
@@ -28,28 +26,19 @@ static void code_stage(struct codec c, bool first, struct stage *s)
 
 void mr__chainfile_encode(struct buf *b, const struct chainfile *f)
 {
-    put_bytes(b, slice_of(magic, sizeof magic));
-    put_u32(b, VERSION);
-    size_t at = b->n;
-    put_u32(b, 0);
-    put_u8(b, f->replace);
-    put_u32(b, f->n);
-    for (uint32_t i = 0; i < f->n; i++) code_stage(codec_writing(b), i == 0, &f->v[i]);
-    store_u32(b->p + at, crc32c(0, b->p + at + 4, b->n - at - 4));
+    SCOPED_BUF body = {0};
+    put_u8(&body, f->replace);
+    put_u32(&body, f->n);
+    for (uint32_t i = 0; i < f->n; i++) code_stage(codec_writing(&body), i == 0, &f->v[i]);
+    mr__description_put(b, magic, buf_slice(&body));
 }
 
 int mr__chainfile_decode(struct slice in, struct chainfile *out)
 {
     struct reader r = reader_of(in);
-    bool is = mr__chainfile_is(in);
-    (void)get_bytes(&r, sizeof magic);
-    uint32_t version = get_u32(&r), crc = get_u32(&r);
-
     *out = (struct chainfile){0};
-    if (r.bad || !is) return QE_CORRUPT;
-    if (version > VERSION || version < VERSION_READ) return QE_VERSION;
-    if (crc32c(0, r.p, reader_left(&r)) != crc) return QE_CORRUPT;
-    out->is_outdated = version < VERSION_RESUMED;
+    int is_older = mr__description_open(&r, magic, VERSION_READ, &out->is_outdated);
+    if (is_older < 0) return is_older;
     out->replace = get_u8(&r) != 0;
     uint32_t n = get_u32(&r);
     if (n < 2 || n > MR_STAGES_MAX) r.bad = true;
@@ -57,7 +46,7 @@ int mr__chainfile_decode(struct slice in, struct chainfile *out)
     for (; !r.bad && out->n < n; out->n++) code_stage(codec_reading(&r), out->n == 0, &out->v[out->n]);
     if (reader_done(&r)) return 0;
     mr__chainfile_free(out);
-    return version < VERSION ? QE_VERSION : QE_CORRUPT;
+    return is_older ? QE_VERSION : QE_CORRUPT;
 }
 
 static void stage_free(struct stage *s)

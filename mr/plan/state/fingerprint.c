@@ -66,13 +66,12 @@ static struct fingerprints fingerprints_of(const struct job *j)
     struct fingerprints f = {0};
     const char *cwd = mr__shipped_search_root(j);
     for (uint32_t i = 0; i < j->files.count; i++) {
-        char *path = mr__shipped_path(j, i);
+        SCOPED_TEXT path = mr__shipped_path(j, i);
         struct stat st;
         if (stat(path, &st) == 0 && S_ISDIR(st.st_mode))
             mr__tree_walk(path, add_entry, &f.map, NULL);
         else
             add_file(only_reducer_names(j, mr__shipped_name(j, i)) ? &f.reduce : &f.map, path, path);
-        free(path);
     }
     add_program(&f.map, j->map, cwd);
     add_program(&f.map, j->combine, cwd);
@@ -83,16 +82,14 @@ static struct fingerprints fingerprints_of(const struct job *j)
 /* An epoch without a record has run no task. */
 static void compare_epoch(const struct fingerprints *now, const char *path, uint32_t epoch, struct valid_epochs *valid)
 {
-    char *programs = str_printf("%s/epoch-%u/programs", path, epoch);
-    struct buf record = {0};
+    SCOPED_TEXT programs = str_printf("%s/epoch-%u/programs", path, epoch);
+    SCOPED_BUF record = {0};
     if (file_read(programs, RECORD_BYTES, &record) == 0 && record.n >= HASHES_BYTES) {
         bool map = load_u64(record.p) != now->map.hash;
         if (map) valid->map = epoch + 1;
         if (map || load_u64(record.p + sizeof(uint64_t)) != now->reduce.hash) valid->reduce = epoch + 1;
         if (record.n < RECORD_BYTES || record.p[HASHES_BYTES] != RULES) valid->rules = epoch + 1;
     }
-    buf_free(&record);
-    free(programs);
 }
 
 struct valid_epochs mr__fingerprint_compare(const struct job *j, const char *path, uint32_t epochs)
@@ -118,10 +115,9 @@ uint64_t mr__fingerprint_recipe(const struct job *j)
 {
     struct fingerprint f = {.hash = mr__job_command_hash(j)};
     for (uint32_t i = 0; i < j->files.count; i++) {
-        char *path = mr__shipped_path(j, i);
+        SCOPED_TEXT path = mr__shipped_path(j, i);
         f.hash = hash64(f.hash, basename(path), strlen(basename(path)));
         mr__tree_walk(path, add_entry, &f, NULL);
-        free(path);
     }
     return f.hash | 1;
 }

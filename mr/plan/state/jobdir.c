@@ -25,8 +25,9 @@
 #include "mr/plan/state/owner.h"
 #include "mr/plan/results.h"
 #include "mr/plan/split.h"
+#include "base/affix.h"
 #include "mr/util.h"
-#include "mr/worker/workdir.h"
+#include "mr/plan/state/workdir.h"
 #include "util/listing.h"
 
 #define GRACE_S    600 /* for a directory whose maker cannot be looked up */
@@ -42,8 +43,7 @@
 
 char *mr__jobdir_path(const char *output, const char *id, struct buf *why)
 {
-    char *path = file_absolute(output);
-    for (size_t n = strlen(path); n > 1 && path[n - 1] == '/';) path[--n] = 0;
+    SCOPED_TEXT path = mr__output_path(output);
     char *slash = strrchr(path, '/'), *name = slash ? slash + 1 : path, *r = NULL;
     if (*output && path[0] != '/')
         buf_printf(why, "the current directory no longer exists; change to another, or give '%s' as an absolute path", output);
@@ -51,18 +51,11 @@ char *mr__jobdir_path(const char *output, const char *id, struct buf *why)
         buf_printf(why, "the output '%s' is not a valid name for a new directory", output);
     else
         *slash = 0, r = str_printf("%s/.%s.mr-%s", path, name, id);
-    free(path);
     return r;
 }
 
-static const char *base_name(const char *path)
-{
-    const char *slash = strrchr(path, '/');
-    return slash ? slash + 1 : path;
-}
-
 /* With the slash. */
-static char *parent_of(const char *path) { return mr__str(slice_of(path, (size_t)(base_name(path) - path))); }
+static char *parent_of(const char *path) { return mr__str(mr__parent(path)); }
 
 static bool is_jobdir_name(const char *name)
 {
@@ -79,7 +72,7 @@ struct job_site mr__jobdir_site(const char *path)
     size_t n = strlen(dir);
     while (n > 1 && dir[n - 1] == '/') dir[--n] = 0;
     struct job_site s = {0};
-    if (is_jobdir_name(base_name(dir)))
+    if (is_jobdir_name(basename(dir)))
         s = mr__jobdir_site(dir);
     else if (stat(dir, &st) == 0)
         s = (struct job_site){st.st_dev, st.st_ino};
@@ -95,7 +88,7 @@ bool mr__jobdir_at(const char *path, const struct job_site *site)
 
 const char *mr__jobdir_id(const char *path)
 {
-    const char *name = base_name(path);
+    const char *name = basename(path);
     return is_jobdir_name(name) ? strrchr(name, '-') + 1 : name;
 }
 
@@ -170,7 +163,7 @@ static int list_names(const char *path, struct names *out)
 static bool is_output(const char *path, uint64_t inode)
 {
     struct stat st;
-    char *output = inode && is_jobdir_name(base_name(path)) ? mr__jobdir_output_here(path) : NULL;
+    char *output = inode && is_jobdir_name(basename(path)) ? mr__jobdir_output_here(path) : NULL;
     bool is_same = output && lstat(output, &st) == 0 && st.st_ino == inode;
     free(output);
     return is_same;
@@ -268,7 +261,7 @@ char *mr__jobdir_output(const char *path)
 
 char *mr__jobdir_output_here(const char *path)
 {
-    const char *name = base_name(path);
+    const char *name = basename(path);
     check(is_jobdir_name(name));
     int length = (int)(strlen(name + 1) - strlen(".mr-") - strlen(mr__jobdir_id(path)));
     return str_printf("%.*s%.*s", (int)(name - path), path, length, name + 1);
@@ -283,14 +276,18 @@ struct search {
     int64_t mtime;
 };
 
+static bool has_prefix(const char *path, const char *prefix)
+{
+    return str_starts_with(basename(path), prefix) && strcmp(basename(path) + strlen(prefix), mr__jobdir_id(path)) == 0;
+}
+
 static void consider(void *arg, const char *path)
 {
     struct search *s = arg;
     struct job_look look;
     struct stat st;
 
-    if (s->prefix && strncmp(base_name(path), s->prefix, strlen(s->prefix)) != 0) return;
-    if (s->prefix && strcmp(base_name(path) + strlen(s->prefix), mr__jobdir_id(path)) != 0) return;
+    if (s->prefix && !has_prefix(path, s->prefix)) return;
     if (s->id && strcmp(mr__jobdir_id(path), s->id) != 0) return;
     if (stat(path, &st) < 0 || mr__jobdir_look(path, &look) < 0) return;
     bool lives = look.state == JOB_LIVE;
@@ -305,15 +302,14 @@ static void consider(void *arg, const char *path)
 char *mr__jobdir_find(const char *job, struct buf *why)
 {
     struct buf no_name = {0};
-    char *path = file_absolute(job);
+    char *path = mr__output_path(job);
     struct search s = {0};
 
-    for (size_t n = strlen(path); n > 1 && path[n - 1] == '/';) path[--n] = 0;
-    if (is_jobdir_name(base_name(path)) && access(path, F_OK) == 0) return path;
+    if (is_jobdir_name(basename(path)) && access(path, F_OK) == 0) return path;
     char *any = mr__jobdir_path(job, "", &no_name);
     if (any) {
         char *parent = parent_of(any);
-        s.prefix = base_name(any);
+        s.prefix = basename(any);
         mr__jobdir_each(parent, consider, &s);
         free(parent);
     }
@@ -393,10 +389,9 @@ static void drop_outputs(void *workdir, const char *path) { mr__workdir_sweep(wo
 
 void mr__jobdir_drop_outputs(const char *path, const char *workdir)
 {
-    char *base = workdir ? str_printf("%s", workdir) : NULL;
+    SCOPED_TEXT base = workdir ? str_printf("%s", workdir) : NULL;
     mr__jobdir_each(path, drop_outputs, base);
     drop_outputs(base, path);
-    free(base);
 }
 
 struct sweep {
@@ -404,12 +399,6 @@ struct sweep {
     char *kept; /* the dead job that has finished the most tasks */
     size_t kept_tasks;
 };
-
-static bool is_sibling(const struct sweep *s, const char *path)
-{
-    return strncmp(base_name(path), s->prefix, strlen(s->prefix)) == 0 &&
-           strcmp(base_name(path) + strlen(s->prefix), mr__jobdir_id(path)) == 0;
-}
 
 static void count_entry(void *tasks, const struct journal_entry *e) { *(size_t *)tasks += e->kind == JOURNAL_DONE; }
 
@@ -464,7 +453,7 @@ static void sweep_one(void *arg, const char *path)
     struct job_look look;
     struct sweep *s = arg;
 
-    if (!is_sibling(s, path) || mr__jobdir_look(path, &look) < 0) return;
+    if (!has_prefix(path, s->prefix) || mr__jobdir_look(path, &look) < 0) return;
     if (look.state == JOB_LIVE && mr__results_exist(path)) {
         /* each/leftovers.h decides about it. */
     } else if (has_stopped(path, &look)) {
@@ -481,7 +470,7 @@ static void sweep_one(void *arg, const char *path)
 static char *sweep(const char *path, const char *workdir, void (*visit)(void *arg, const char *path))
 {
     char *parent = parent_of(path);
-    const char *name = base_name(path);
+    const char *name = basename(path);
     char *prefix = mr__str(slice_of(name, strlen(name) - strlen(mr__jobdir_id(path))));
     struct sweep s = {.prefix = prefix, .workdir = workdir};
     mr__jobdir_each(parent, visit, &s);
@@ -493,13 +482,13 @@ static char *sweep(const char *path, const char *workdir, void (*visit)(void *ar
 static void discard_sibling(void *arg, const char *path)
 {
     const struct sweep *s = arg;
-    if (is_sibling(s, path)) mr__jobdir_discard(path, s->workdir);
+    if (has_prefix(path, s->prefix)) mr__jobdir_discard(path, s->workdir);
 }
 
 void mr__jobdir_discard_dead(const char *path, const char *workdir) { free(sweep(path, workdir, discard_sibling)); }
 
 struct stopped_search {
-    struct sweep siblings;
+    const char *prefix;
     void (*each)(void *arg, const char *path);
     void *arg;
 };
@@ -508,15 +497,15 @@ static void visit_if_stopped(void *arg, const char *path)
 {
     const struct stopped_search *s = arg;
     struct job_look look;
-    if (!is_sibling(&s->siblings, path) || mr__jobdir_look(path, &look) < 0) return;
+    if (!has_prefix(path, s->prefix) || mr__jobdir_look(path, &look) < 0) return;
     if (has_stopped(path, &look)) s->each(s->arg, path);
     mr__look_free(&look);
 }
 
 void mr__jobdir_each_stopped(const char *output, void (*each)(void *arg, const char *path), void *arg)
 {
-    char *parent = parent_of(output), *prefix = str_printf(".%s.mr-", base_name(output));
-    mr__jobdir_each(parent, visit_if_stopped, &(struct stopped_search){{.prefix = prefix}, each, arg});
+    char *parent = parent_of(output), *prefix = str_printf(".%s.mr-", basename(output));
+    mr__jobdir_each(parent, visit_if_stopped, &(struct stopped_search){prefix, each, arg});
     free(prefix);
     free(parent);
 }
@@ -547,8 +536,8 @@ static int open_own(struct jobdir *d, uint64_t token)
 static void point_now(const struct jobdir *d)
 {
     char *temp = str_printf("%s/now-%u", d->path, d->epoch), *now = str_printf("%s/now", d->path);
-    bool first = d->epoch == 0 && symlink(base_name(d->own), now) == 0;
-    if (!first && symlink(base_name(d->own), temp) == 0 && rename(temp, now) < 0) unlink(temp);
+    bool first = d->epoch == 0 && symlink(basename(d->own), now) == 0;
+    if (!first && symlink(basename(d->own), temp) == 0 && rename(temp, now) < 0) unlink(temp);
     free(temp);
     free(now);
 }

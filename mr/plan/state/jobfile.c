@@ -108,46 +108,58 @@ static void code_jobfile(struct codec c, struct jobfile *f)
     codec_expect(c, f->attempts > 0 && f->job.format.table.join.other.files <= p->files_n);
 }
 
+void mr__description_put(struct buf *b, const char mark[8], struct slice body)
+{
+    buf_append(b, mark, sizeof magic);
+    put_u32(b, VERSION);
+    put_u32(b, crc32c(0, body.p, body.n));
+    put_bytes(b, body);
+}
+
+int mr__description_open(struct reader *r, const char mark[8], uint32_t oldest, bool *is_outdated)
+{
+    struct slice found = get_bytes(r, sizeof magic);
+    uint32_t version = get_u32(r), crc = get_u32(r);
+    if (r->bad || memcmp(found.p, mark, sizeof magic) != 0) return QE_CORRUPT;
+    if (version > VERSION || version < oldest) return QE_VERSION;
+    if (crc32c(0, r->p, reader_left(r)) != crc) return QE_CORRUPT;
+    *is_outdated = version < VERSION_RESUMED;
+    return version < VERSION;
+}
+
+int mr__description_read(const char *directory, struct buf *out)
+{
+    SCOPED_TEXT name = str_printf("%s/job", directory);
+    return file_read(name, MR_JOBFILE_MAX, out);
+}
+
 void mr__jobfile_encode(struct buf *b, const struct jobfile *f)
 {
-    put_bytes(b, slice_of(magic, sizeof magic));
-    put_u32(b, VERSION);
-    size_t at = b->n;
-    put_u32(b, 0);
-    ENCODE(code_jobfile, f, b);
-    store_u32(b->p + at, crc32c(0, b->p + at + 4, b->n - at - 4));
+    SCOPED_BUF body = {0};
+    ENCODE(code_jobfile, f, &body);
+    mr__description_put(b, magic, buf_slice(&body));
 }
 
 int mr__jobfile_decode(struct slice in, struct jobfile *out)
 {
     struct reader r = reader_of(in);
-    struct slice mark = get_bytes(&r, sizeof magic);
-    uint32_t version = get_u32(&r), crc = get_u32(&r);
-
     *out = (struct jobfile){0};
-    if (r.bad || memcmp(mark.p, magic, sizeof magic) != 0) return QE_CORRUPT;
-    if (version > VERSION || version < VERSION_READ) return QE_VERSION;
-    if (crc32c(0, r.p, reader_left(&r)) != crc) return QE_CORRUPT;
-    out->is_outdated = version < VERSION_RESUMED;
+    int is_older = mr__description_open(&r, magic, VERSION_READ, &out->is_outdated);
+    if (is_older < 0) return is_older;
     code_jobfile(codec_reading(&r), out);
     if (reader_done(&r)) return 0;
     mr__jobfile_free(out);
-    return version < VERSION ? QE_VERSION : QE_CORRUPT; /* It has its checksum, but a setting that no longer exists. */
+    return is_older ? QE_VERSION : QE_CORRUPT; /* It has its checksum, but a setting that no longer exists. */
 }
 
 bool mr__jobfile_read(const char *directory, struct jobfile *out)
 {
-    char *name = str_printf("%s/job", directory);
-    struct buf bytes = {0};
+    SCOPED_BUF bytes = {0};
     *out = (struct jobfile){0};
-    bool valid = file_read(name, MR_JOBFILE_MAX, &bytes) == 0 && mr__jobfile_decode(buf_slice(&bytes), out) == 0;
-    buf_free(&bytes);
-    free(name);
-    if (!valid) return false;
-    char *home = mr__job_home(&out->job);
+    if (mr__description_read(directory, &bytes) != 0 || mr__jobfile_decode(buf_slice(&bytes), out) != 0) return false;
+    SCOPED_TEXT home = mr__job_home(&out->job);
     struct moved moved = mr__moved(home, directory);
     for (size_t i = 0; i < out->plan.files_n; i++) mr__repath_in(&out->plan.files[i].path, &moved);
-    free(home);
     return true;
 }
 

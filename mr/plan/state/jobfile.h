@@ -17,6 +17,11 @@ struct jobfile {
     bool is_outdated;                  /* A release before 0.14.0 started it, so it must not run. */
 };
 
+/* What it shares with the description of a chain. Opening returns an error, 0, or 1 for an older version. */
+void mr__description_put(struct buf *b, const char mark[8], struct slice body);
+int mr__description_open(struct reader *r, const char mark[8], uint32_t oldest, bool *is_outdated);
+int mr__description_read(const char *directory, struct buf *out);
+
 void mr__jobfile_encode(struct buf *b, const struct jobfile *f);
 /* QE_CORRUPT, or QE_VERSION: made by another version of this program. The caller frees what is in it. */
 int mr__jobfile_decode(struct slice in, struct jobfile *out);

@@ -8,7 +8,6 @@
 #include "util/listing.h"
 
 #define JOURNAL_MAX (1024u * MIB)
-#define HEAD        8u
 
 void mr__piece_code(struct codec c, struct piece *piece)
 {
@@ -39,27 +38,27 @@ static void code_entry(struct codec c, struct journal_entry *e)
     codec_expect(c, !e->piece.bytes || (e->piece.map == e->task && e->piece.attempt == e->attempt));
 }
 
-static bool parse(struct slice body, struct journal_entry *e) { return DECODE_ALL(code_entry, e, body); }
+void mr__record_put(struct buf *b, struct slice body)
+{
+    put_u32(b, (uint32_t)body.n);
+    put_u32(b, crc32c(0, body.p, body.n));
+    put_bytes(b, body);
+}
+
+bool mr__record_take(struct slice *in, struct slice *body)
+{
+    if (in->n < MR_RECORD_HEAD || load_u32(in->p) > in->n - MR_RECORD_HEAD) return false;
+    *body = slice_sub(*in, MR_RECORD_HEAD, load_u32(in->p));
+    if (crc32c(0, body->p, body->n) != load_u32(in->p + 4)) return false;
+    *in = slice_after(*in, MR_RECORD_HEAD + body->n);
+    return true;
+}
 
 void mr__journal_put(struct buf *b, const struct journal_entry *e)
 {
-    size_t head = b->n;
-    buf_extend(b, HEAD);
-    ENCODE(code_entry, e, b);
-    size_t n = b->n - head - HEAD;
-    store_u32(b->p + head, (uint32_t)n);
-    store_u32(b->p + head + 4, crc32c(0, b->p + head + HEAD, n));
-}
-
-static void read_records(struct slice all, void (*each)(void *arg, const struct journal_entry *e), void *arg)
-{
-    struct journal_entry e;
-    while (all.n >= HEAD) {
-        uint32_t n = load_u32(all.p), crc = load_u32(all.p + 4);
-        if (n > all.n - HEAD || crc32c(0, all.p + HEAD, n) != crc || !parse(slice_sub(all, HEAD, n), &e)) return;
-        each(arg, &e);
-        all = slice_sub(all, HEAD + n, all.n - HEAD - n);
-    }
+    SCOPED_BUF body = {0};
+    ENCODE(code_entry, e, &body);
+    mr__record_put(b, buf_slice(&body));
 }
 
 static int by_number(const void *a, const void *b)
@@ -93,14 +92,15 @@ int mr__journal_read(const char *job, void (*each)(void *arg, const struct journ
 
     *epochs = 0;
     for (size_t i = 0; i < n && rc == 0; i++) {
-        char *path = str_printf("%s/epoch-%u/journal", job, v[i]);
-        struct buf b = {0};
+        SCOPED_TEXT path = str_printf("%s/epoch-%u/journal", job, v[i]);
+        SCOPED_BUF b = {0};
+        struct journal_entry e;
         rc = file_read(path, JOURNAL_MAX, &b);
         if (rc == 0) ++*epochs;
         if (rc == -ENOENT) rc = 0; /* its coordinator died before it wrote a word */
-        if (rc == 0) read_records(buf_slice(&b), each, arg);
-        buf_free(&b);
-        free(path);
+        for (struct slice all = buf_slice(&b), body;
+             rc == 0 && mr__record_take(&all, &body) && DECODE_ALL(code_entry, &e, body);)
+            each(arg, &e);
     }
     free(v);
     return rc;

@@ -36,6 +36,11 @@ struct journal_entry {
     struct piece piece;
 };
 
+#define MR_RECORD_HEAD 8u
+void mr__record_put(struct buf *b, struct slice body);
+/* Returns false at the end, and for a record that is torn or damaged. */
+bool mr__record_take(struct slice *in, struct slice *body);
+
 void mr__journal_put(struct buf *b, const struct journal_entry *e);
 /* Hands out the entries of all journals of a job's directory; what is damaged ends its file. 0, or the error of a file
  * that could not be read. *epochs: how many journals there were. */

@@ -30,7 +30,7 @@ static int sum_decimals(struct mr_ctx *c, struct slice key, struct slice so_far,
         mr__sum_print(&sum, &text);
         c->emit(c, mr__bytes(key), mr__bytes(buf_slice(&text)));
     } else {
-        mr__decimal_complain(&text, key, slice_of(v.p, v.n));
+        mr__decimal_complain(&text, "summed", key, slice_of(v.p, v.n));
         c->fail(c, "%.*s", (int)text.n, text.p);
     }
     mr__sum_free(&sum);

@@ -12,7 +12,7 @@
 #include "mr/worker/estate.h"
 #include "mr/coordinator/output.h"
 #include "mr/plan/state/owner.h"
-#include "mr/worker/workdir.h"
+#include "mr/plan/state/workdir.h"
 #include "tests/unit/mr/test_mr.h"
 
 static struct buf why;

@@ -11,7 +11,7 @@
 #include "mr/coordinator/scribe.h"
 #include "mr/shuffle/shuffle.h"
 #include "mr/task/task.h"
-#include "mr/worker/workdir.h"
+#include "mr/plan/state/workdir.h"
 #include "tests/unit/mr/fake_io.h"
 #include "tests/unit/mr/test_mr.h"
 

@@ -4,7 +4,7 @@
  * Between making the directory and locking it a sweeper may take it for dead; the maker notices, because the lock file
  * has lost its name by the time the sweeper lets go of it, and makes another. The lock file is the last to be removed:
  * who is killed meanwhile leaves a directory that is known to be dead. */
-#include "mr/worker/workdir.h"
+#include "mr/plan/state/workdir.h"
 
 #include <fcntl.h>
 #include <stdio.h>
@@ -14,7 +14,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "mr/worker/estate.h"
+#include "mr/plan/state/journal.h"
 #include "mr/util.h"
 #include "util/listing.h"
 
@@ -47,6 +47,52 @@ static int lock_in(int dir)
     if (rc == 0) return fd;
     close(fd);
     return rc;
+}
+
+/* A descriptor, or -errno. The directory may be a stranger's, and what is there a link or a FIFO. */
+static int open_list(const char *dir)
+{
+    char *path = str_printf("%s/" MR_ESTATE_NAME, dir);
+    int fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC), err = errno;
+    free(path);
+    return fd < 0 ? -err : fd;
+}
+
+bool mr__estate_is_of(const char *dir, const char *job)
+{
+    int fd = open_list(dir);
+    SCOPED_BUF b = {0};
+    size_t n = MR_RECORD_HEAD + strlen(job);
+    int64_t got = fd < 0 ? fd : file_read_at(fd, buf_extend(&b, n), n, 0);
+    struct slice in = slice_of(b.p, got < 0 ? 0 : (size_t)got), id;
+    if (fd >= 0) close(fd);
+    return mr__record_take(&in, &id) && slice_eq(id, slice_str(job));
+}
+
+bool mr__estate_is_empty(const char *dir)
+{
+    int fd = open_list(dir);
+    uint8_t head[4];
+    struct stat st;
+    bool empty = fd < 0 || file_read_at(fd, head, sizeof head, 0) != sizeof head || fstat(fd, &st) < 0 ||
+                 (uint64_t)st.st_size <= MR_RECORD_HEAD + load_u32(head);
+    if (fd >= 0) close(fd);
+    return empty;
+}
+
+static bool is_scratch(const char *name)
+{
+    unsigned no, attempt;
+    char rest;
+    if (name[0] == '.' || strcmp(name, "lock") == 0 || strcmp(name, MR_ESTATE_NAME) == 0) return false;
+    return sscanf(name, "map-%u-%u%c", &no, &attempt, &rest) != 2;
+}
+
+void mr__estate_tidy(const char *dir)
+{
+    LISTING(d, dir);
+    while (listing_next(&d))
+        if (is_scratch(d.name)) mr__remove_in(dir, d.name);
 }
 
 static bool is_old(int fd)
