@@ -104,6 +104,11 @@ JOBS = {
     "formatted-days": Job(f"{LOCAL}' --by day:local", f"select local::date, count(*) from {TIMED}"),
     "first-and-last": Job(f"--input times.csv {CSV} --by usr --compute min:iso,max:iso",
                           f"select usr, min(iso::timestamp), max(iso::timestamp) from {TIMED}"),
+    "formatted-extremes": Job(f"{LOCAL}' --by usr --compute min:local,max:local",
+                              "select usr, strftime(min(local), '%d.%m.%Y %H:%M:%S'), "
+                              f"strftime(max(local), '%d.%m.%Y %H:%M:%S') from {TIMED}"),
+    "distinct-times": Job(f"{LOCAL}' --by usr --compute distinct:local",
+                          f"select usr, count(distinct local) from {TIMED}"),
     "long-floats": Job(f"--input times.csv {CSV} --by usr --compute sum:reading",
                        f"select usr, sum(reading) from {TIMED}", is_rounded=True),
     "date-join": Job(f"--app join --input sales.csv --with days.csv --on day=since {CSV} --type day=time "
