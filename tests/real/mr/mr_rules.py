@@ -70,6 +70,23 @@ class FirstAdvice(Case):
             rows = [("5", "Oslo"), ("9", "Rome"), ("14", label)]
             self.assertEqual(self.follow(number, rows, ["--sort-key=id:r", "--limit=1"], "hold totals"), ["9"])
 
+    def test_a_repeated_hour(self):
+        for number, (dialect, separator, end) in enumerate(DIALECTS):
+            rows = [("id", "t"), ("a", f"27.10.2024 02:{40 + number}"), ("b", "27.10.2024 01:59"),
+                    ("c", f"27.10.2024 02:0{number}"), ("d", "27.10.2024 03:00")]
+            job = f"{dialect} --sort-key t --type 't=time:%d.%m.%Y %R@Europe/Berlin'"
+            self.fails("".join(separator.join(row) + end for row in rows), job, "after the zone")
+            word = re.search(r"add (@\w+)", self.said)[1]
+            self.assertEqual([line[0] for line in self.lines(job + word)], list("bcad"))
+
+    def test_a_title_above_the_header(self):
+        for number, (dialect, separator, end) in enumerate(DIALECTS):
+            title = [("Sales",), *[("May",)] * (number // 5), *[()] * (number % 2)]
+            rows = *title, ("id", "town", "amount"), ("1", "Oslo", "5"), ("2", "Rome", "6")
+            self.fails("".join(separator.join(row) + end for row in rows), dialect + " --compute count",
+                       "give the columns by their names")
+            self.assertEqual(self.lines(dialect + " --compute count:id", warning="header on line"), ["2"])
+
     def test_a_day_that_may_be_a_month_gets_no_format_to_copy(self):
         self.fails("d\n01/02/2024\n02/01/2024\n", CSV + "--sort-key d",
                    "time:FORMAT, where FORMAT is '%m/%d/%Y' or '%d/")
