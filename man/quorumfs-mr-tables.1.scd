@@ -106,7 +106,7 @@ unreadable, each input row that matches its row counts as bad.
 
 The periods *minute:*, *hour:*, *day:*, *week:*, *month:* and *year:* are written as 2024-05-31T06:15, 2024-05-31T06:00,
 2024-05-31, 2024-W22, 2024-05 and 2024. Weeks are those of ISO 8601. A period is in UTC unless a zone follows its column,
-as in *--by day:ts@Europe/Paris*.
+as in *--by day:ts@Europe/Paris*. It is written without an offset, so a repeated hour is one group.
 
 If the date and the time of day have adjacent columns, name a range, as in hour:day..time or hour:1..2. If a column's own
 name is hour:ts, put it in double quotes.
@@ -182,7 +182,7 @@ A bad row fails a job that uses columns, unless *--skip-bad* leaves it out.
 |  A separator after the last column
 :  It is ignored if every row has one.
 |  The last row with a number, if it has a label such as Total, in CSV or below a header
-:  The row is bad. To accept it, give that column the type text. It is also accepted if one of the 1,000 rows before it has the same label.
+:  The row is bad, as is one such as Average below it. To accept it, give that column the type text. It is also accepted if one of the 1,000 rows before it has the same label.
 |  A NUL, or a used cell that is not UTF-8 or not the number or time that the job needs
 :  The row is bad.
 |  A blank line, or an empty row of a spreadsheet
@@ -240,7 +240,7 @@ After a mapper of your own, a type applies only to *--sort-key*, and _COLUMN_ is
 ## Chains
 
 If a job after *--then* is built in and selects columns, it reads them as the job before it wrote them. Each column that
-was copied, or is a key, a minimum or a maximum, keeps its type. The job gets the header if it names a column. Its own
+was copied, or is a key, a minimum or a maximum, keeps its type, and a period keeps its time zone. The job gets the header if it names a column. Its own
 *--input-format*, *--field-separator* and *--type* take precedence.
 
 ## JSON Lines

@@ -192,6 +192,17 @@ static void put_type(struct slice column, const struct mr_type *type, struct buf
     text_shell_quote(words, (const char *)types->p + start);
 }
 
+/* The hours and minutes of a time zone are written without an offset. Returns their --type, or NULL. */
+static char *type_of_period(const struct format *f, const struct selection *s, uint32_t field)
+{
+    const struct period_key *key = s->periods && field <= s->count ? &s->periods[field - 1] : NULL;
+    if (!mr__summarizes(f) || !key || !key->zone || key->period >= MR_DAY) return NULL;
+    struct slice name = {0};
+    for (const char *by = f->table.query->by; field--;) mr__take_name(&by, ",", &name);
+    const uint8_t *zone = memrchr(name.p, '@', name.n);
+    return str_printf("=time:%%FT%%R%.*s", (int)mr__find(slice_after(name, (size_t)(zone - name.p)), '"'), zone);
+}
+
 /* A number selects its position unless the header has it as a name. */
 static void put_types_by_position(const struct job *source, const struct format *to, struct buf *types,
                                   struct buf *words)
@@ -204,7 +215,8 @@ static void put_types_by_position(const struct job *source, const struct format 
     for (size_t i = 0; !f->table.columns && i < t->types.n; i++) fields = max_u64(fields, t->types.v[i].column);
     SCOPED_BUF name = {0}, space = {0};
     for (uint32_t field = 1; field <= fields; field++) {
-        const struct mr_type *type = type_in_result(source, t, field);
+        SCOPED_TEXT text = type_of_period(f, &t->columns, field);
+        const struct mr_type period = {.text = text}, *type = text ? &period : type_in_result(source, t, field);
         if (!type) continue;
         buf_clear(&name);
         buf_printf(&name, "%u", field);

@@ -255,6 +255,11 @@ static int add_column(struct selection *s, struct slice name, struct header_inde
         s->highest = (uint32_t)max_u64(s->highest, (uint64_t)column);
         return 0;
     }
+    if (s->periods && s->periods[s->count].period && mr__find(name, '@') < name.n) {
+        buf_printf(why, "%s names '%s', which is no column, and has no time zone of " MR_ZONES " such as Europe/Paris",
+                   s->option, text_show(name).text);
+        return -EINVAL;
+    }
     if (header.n && path)
         buf_printf(why, "%s names '%s', but the header of %s is '%s'; check the name and --field-separator", s->option,
                    text_show(name).text, path, text_show(header).text);

@@ -15,12 +15,16 @@ struct label {
     char *text;
 };
 
-static bool is_label(struct slice cell)
+static const char *const totals[] = {"total", "totals", "grand total", "sum", "summe", "gesamt", NULL};
+/* These are ordinary words, except below a row of totals. */
+static const char *const statistics[] = {"average", "avg", "mean",    "median", "min",
+                                         "minimum", "max", "maximum", "count",  NULL};
+
+static bool is_label(struct slice cell, const char *const *labels)
 {
-    static const char *const labels[] = {"total", "totals", "grand total", "sum", "summe", "gesamt"};
     while (cell.n && (cell.p[cell.n - 1] == ':' || cell.p[cell.n - 1] == ' ')) cell.n--;
-    for (size_t i = 0; i < sizeof labels / sizeof *labels; i++)
-        if (cell.n == strlen(labels[i]) && strncasecmp((const char *)cell.p, labels[i], cell.n) == 0) return true;
+    for (; *labels; labels++)
+        if (cell.n == strlen(*labels) && strncasecmp((const char *)cell.p, *labels, cell.n) == 0) return true;
     return false;
 }
 
@@ -41,20 +45,21 @@ static struct slice bare(struct slice cell)
 
 static bool is_figure(struct slice cell) { return mr__looks_like_amount(bare(cell)) || mr__is_number(bare(cell)); }
 
-/* The caller frees the text of the row's first label. */
-static struct label find_label(const struct mr_rows *r, struct slice record)
+/* The caller frees the text of the row's first label after the column `after`. */
+static struct label find_label(const struct mr_rows *r, struct slice record, const char *const *labels, uint32_t after)
 {
     SCOPED_BUF space = {0};
     struct label label = {0};
     bool more = true;
     for (uint32_t column = 1; more && !label.column; column++) {
         struct slice cell = text_trim(mr__fields_take(r->dialect, &record, &more, &space));
-        if (is_label(bare(cell))) label = (struct label){column, mr__str(cell)};
+        if (column > after && is_label(bare(cell), labels)) label = (struct label){column, mr__str(cell)};
     }
     return label;
 }
 
-/* Returns the last line that has several cells and a figure. The lines below it may be notes on the source. */
+/* Returns the last line that has several cells and a figure. The lines below it may be statistics, or notes on the
+ * source. */
 static struct slice last_row(const struct mr_rows *r, struct slice rows)
 {
     uint8_t separator = r->dialect.separator;
@@ -68,14 +73,16 @@ static struct slice last_row(const struct mr_rows *r, struct slice rows)
         line.n = mr__find(line, '\n');
         line.n -= line.n && line.p[line.n - 1] == '\r';
         size_t cells = 0;
-        bool has_figure = false;
+        bool has_figure = false, has_total = false, has_statistic = false;
         struct slice rest = squeezed(r, line, &squeezing);
         for (bool more = true; more;) {
             const struct slice cell = text_trim(mr__fields_take(r->dialect, &rest, &more, &space));
             cells += cell.n > 0;
             has_figure |= is_figure(cell);
+            has_total |= is_label(bare(cell), totals);
+            has_statistic |= is_label(bare(cell), statistics);
         }
-        if (cells > 1 && has_figure) return line;
+        if (cells > 1 && has_figure && (has_total || !has_statistic)) return line;
     }
     return slice_of(rows.p, 0);
 }
@@ -124,7 +131,7 @@ void mr__rows_find_totals(struct mr_rows *r, struct slice chunk, uint64_t offset
     if (is_checked || !(r->width || f->input == MR_IN_CSV)) return;
     SCOPED_BUF space = {0};
     struct slice row = last_row(r, chunk), above = slice_of(chunk.p, (size_t)(row.p - chunk.p));
-    struct label label = find_label(r, squeezed(r, row, &space));
+    struct label label = find_label(r, squeezed(r, row, &space), totals, 0);
     const struct mr_type *type = label.column ? mr__type_of(r->types, label.column) : NULL;
     if (label.column && !(type && type->kind == MR_KIND_TEXT) && !occurs_before(r, &label, above, offset + above.n))
         r->records->totals = offset + above.n;
@@ -133,22 +140,28 @@ void mr__rows_find_totals(struct mr_rows *r, struct slice chunk, uint64_t offset
 
 bool mr__rows_holds_totals(struct mr_rows *r, struct slice record, bool may_filter)
 {
-    if (r->place.offset != r->records->totals) return false;
-    struct label label = find_label(r, record);
-    SCOPED_TEXT condition = str_printf("!=%s", label.text ? label.text : "");
+    if (r->records->totals == MR_NO_TOTALS || r->place.offset < r->records->totals) return false;
+    bool is_below = r->place.offset > r->records->totals;
+    struct label label = find_label(r, record, is_below ? statistics : totals, 0), inner = {.column = label.column};
+    if (is_below && !label.column) return false;
+    /* The last of several labels also marks the rows of subtotals, which the condition must drop too. */
+    for (struct label next; (next = find_label(r, record, totals, inner.column)).column; inner = next) free(inner.text);
+    SCOPED_TEXT condition = str_printf("!=%s", inner.text ? inner.text : label.text ? label.text : "");
     buf_clear(&r->problem);
     buf_printf(&r->problem, "the last row seems to hold totals: '%s'", text_show(record).text);
     if (may_filter || !mr__summarizes(r->task->format)) buf_printf(&r->problem, "; leave it out with ");
     if (may_filter && label.column) {
         buf_printf(&r->problem, "--where ");
-        mr__put_column_word(r->dialect, mr__rows_names(r), label.column, condition, &r->problem);
+        mr__put_column_word(r->dialect, mr__rows_names(r), inner.column, condition, &r->problem);
         buf_printf(&r->problem, " or ");
     }
-    if (may_filter || !mr__summarizes(r->task->format)) buf_printf(&r->problem, "--skip-bad 1");
+    if (may_filter || !mr__summarizes(r->task->format))
+        buf_printf(&r->problem, "--skip-bad 1%s", inner.text ? " if there are no subtotals" : "");
     if (label.column && (may_filter || r->width) && !mr__rules(r->task->format)->types_pairs) {
         buf_printf(&r->problem, "; if it is data, give --type ");
         mr__put_column_word(r->dialect, mr__rows_names(r), label.column, "=text", &r->problem);
     }
+    free(inner.text);
     free(label.text);
     return true;
 }

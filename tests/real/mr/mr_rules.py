@@ -123,6 +123,19 @@ class Totals(Case):
         self.fails(table, CSV + "--compute sum:n --skip-bad 1", "skip-bad")
         self.gives(table, CSV + "--compute sum:n --skip-bad 2", "3")
 
+    def test_the_advice_also_drops_subtotals(self):
+        table = "region,product,n\nN,a,1\nN,b,2\nN,Total,3\nS,a,4\nS,Total,4\nTotal,Total,7\n"
+        self.fails(table, CSV + "--compute sum:n", "with --where 'product!=Total'")
+        self.gives(table, CSV + "--compute sum:n --where product!=Total", "7")
+
+    def test_statistics_below_the_row(self):
+        table, job = "shop,n\nA,1\nB,2\nSum,3\nMean,1.5\n", CSV + "--compute sum:n "
+        self.fails(table, job, "--where 'shop!=Sum'")
+        self.fails(table, job + "--where shop!=Sum", "--where 'shop!=Mean'")
+        self.gives(table, job + "--where shop!=Sum --where shop!=Mean", "3")
+        self.gives(table, job + "--type shop=text", "7.5")
+        self.gives("rating,n\nGood,1\nAverage,2\n", job, "3")
+
     def test_the_other_table_of_a_summary(self):
         write("other", "id,shop\n1,Shell\n2,Total\n")
         job = CSV + "--with other --on id --by shop --compute sum:n "
@@ -283,7 +296,15 @@ class Zones(Case):
                    "week_a.t count|2025-W01 1")
         self.gives('"a,b"\n2024-12-31T23:30Z\n', CSV + "--by 'year:\"a,b\"@Asia/Tokyo'", "2025 1")
         self.gives("d\n2024-01-01\n", CSV + "--by day:d@America/Lima", "2024-01-01 1")
-        self.fails("d\n2024-01-01\n", CSV + "--by day:d@Europe/Gotham", "names 'd@Europe/Gotham'")
+        self.fails("d\n2024-01-01\n", CSV + "--by day:d@Europe/Gotham", "'d@Europe/Gotham', .* no time zone")
+
+    def test_a_chain_keeps_the_zone_of_a_period(self):
+        table = "t,v\n2024-12-31T22:30:00Z,1\n"
+        for key in "hour:t@Europe/Berlin", "'minute:\"t\"@Europe/Berlin'":
+            first = CSV + f"--by {key},v --then "
+            self.gives(table, first + "--by day:1@Europe/Berlin", "2024-12-31 1")
+            self.gives(table, first + "--where '1<2024-12-31T23:00Z' --compute count", "1")
+        self.gives(table, CSV + "--by day:t@Asia/Tokyo --then --by year:1@America/Lima", "2025 1")
 
     def test_a_bound_in_another_format_needs_an_offset(self):
         table = "ts,n\n31.05.2024 23:30,1\n01.06.2024 00:30,2\n01.06.2024 02:30,4\n"
