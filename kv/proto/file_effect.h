@@ -1,7 +1,7 @@
 /* file_effect.h - what an operation that names an inode by its number does to that inode.
  *
- * Write-back asks this to order reads, to rescue data and to mark damaged files. An operation that is missing here
- * could be lost unnoticed, and its file could then replace a good one. */
+ * Write-back asks this to order reads, to rescue data and to mark damaged files. The answer follows from the
+ * operation's events in KV_OPS. */
 #ifndef QFS_KV_PROTO_FILE_EFFECT_H
 #define QFS_KV_PROTO_FILE_EFFECT_H
 
@@ -21,29 +21,35 @@ struct kv_file_effect {
 static inline struct kv_file_effect kv_file_effect_of(const struct kv_op *op)
 {
     struct kv_file_effect effect = {.ino = op->ino, .contents = true, .first = op->off, .end = UINT64_MAX};
-    switch (op->code) {
-    case KV_WRITE:
-        effect.end = op->flags & KV_AT_END ? op->off : op->off + kv_op_plain_bytes(op);
+    const struct kv_op_info *info = kv__op_info(op->code);
+    switch (info ? info->events : KV_EVENTS_NONE) {
+    case KV_EVENTS_WRITES:
+        if (op->code == KV_WRITE) effect.end = op->flags & KV_AT_END ? op->off : op->off + kv_op_plain_bytes(op);
+        if (op->code == KV_FALLOCATE && !(op->flags & ~(uint32_t)FALLOC_FL_KEEP_SIZE)) effect.end = op->off;
         return effect;
-    case KV_FALLOCATE:
-        if (!(op->flags & ~(uint32_t)FALLOC_FL_KEEP_SIZE)) effect.end = op->off;
-        return effect;
-    case KV_COPY_RANGE:
+    case KV_EVENTS_COPIES:
         effect.ino = op->ino2;
         effect.first = op->off2;
         return effect;
-    case KV_SETATTR:
+    case KV_EVENTS_SETS:
         effect.attributes = true;
         effect.contents = op->flags & FS_SET_SIZE;
         effect.first = effect.contents ? op->len : UINT64_MAX;
         return effect;
-    case KV_SETFLAGS:
-    case KV_SETXATTR:
-    case KV_REMOVEXATTR:
+    case KV_EVENTS_ATTRIBUTES:
         return (struct kv_file_effect){.ino = op->ino, .attributes = true};
-    default:
-        return (struct kv_file_effect){0};
+    case KV_EVENTS_NONE:
+    case KV_EVENTS_MAKES:
+    case KV_EVENTS_OPENS:
+    case KV_EVENTS_LINKS:
+    case KV_EVENTS_REMOVES:
+    case KV_EVENTS_MOVES:
+    case KV_EVENTS_KEY:
+    case KV_EVENTS_KEYS:
+    case KV_EVENTS_OWN:
+        break;
     }
+    return (struct kv_file_effect){0};
 }
 
 #endif

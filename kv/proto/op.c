@@ -34,24 +34,44 @@
 
 enum { CODE_HAS_CALLER = 0x80, CALLER_BYTES = 11 };
 
-static const struct kv_op_info OPS[] = {
-#define X(name, code, kind, level, role, sender, space, events, contents, args, reply)                                 \
-    [code] = {#name, KV_KIND_##kind, LEVEL_##level, KV_ROLE_##role, KV_SENDER_##sender, KV_SPACE_##space,              \
-              KV_EVENTS_##events, KV_CONTENTS_##contents, args, reply},
-    KV_OPS(X)
-#undef X
-};
-_Static_assert(sizeof OPS / sizeof *OPS <= KV_CODES, "a reply names its operation in one byte");
+/* clang-format off */
+#define QUERY_IS       KV_SENDER_CLIENT, KV_WHERE_ANY, KV_SPACE_NEVER, KV_ADDS_ROWS, KV_WORK_CHEAP, KV_EVENTS_NONE
+#define CHANGE_IS(sender, where, space, adds, work, events) \
+    KV_SENDER_##sender, KV_WHERE_##where, KV_SPACE_##space, KV_ADDS_##adds, KV_WORK_##work, KV_EVENTS_##events
+#define KIND_QUERY            KV_KIND_QUERY, QUERY_IS
+#define KIND_FILE_QUERY       KV_KIND_FILE_QUERY, QUERY_IS
+#define KIND_ANY_NODE_QUERY   KV_KIND_ANY_NODE_QUERY, QUERY_IS
+#define KIND_CHANGE(...)      KV_KIND_CHANGE, CHANGE_IS(__VA_ARGS__)
+#define KIND_FILE_CHANGE(...) KV_KIND_FILE_CHANGE, CHANGE_IS(__VA_ARGS__)
+/* Passes a code and the members of its struct kv_op_info to the macro ROW. */
+#define EXPANDED(...) ROW(__VA_ARGS__)
+#define X(name, code, kind, level, role, confined, footprint, contents, args, reply) \
+    EXPANDED(code, #name, KIND_##kind, LEVEL_##level, KV_ROLE_##role, KV_CONFINED_##confined, \
+             KV_FOOTPRINT_##footprint, KV_CONTENTS_##contents, args, reply)
 
-#define REPORTS_CONTENTS(events) \
-    (KV_EVENTS_##events == KV_EVENTS_WRITES || KV_EVENTS_##events == KV_EVENTS_COPIES || KV_EVENTS_##events == KV_EVENTS_SETS)
-#define X(name, code, kind, level, role, sender, space, events, contents, ...)                                          \
-    _Static_assert(KV_KIND_##kind >= KV_KIND_CHANGE || KV_EVENTS_##events == KV_EVENTS_NONE, #name " is a query");      \
-    _Static_assert(KV_CONTENTS_##contents != KV_CONTENTS_NONE || !REPORTS_CONTENTS(events), #name " uses contents");    \
-    _Static_assert(code > 0 && code != KV_CODE_ESCAPE, "the code of " #name " is reserved");                            \
-    _Static_assert(code < KV_CODE_ESCAPE || LEVEL_##level >= LEVEL_0_4, "older releases cannot decode " #name);
+#define ROW(code, ...) [code] = {__VA_ARGS__},
+static const struct kv_op_info OPS[] = {KV_OPS(X)};
+_Static_assert(sizeof OPS / sizeof *OPS <= KV_CODES, "a reply names its operation in one byte");
+#undef ROW
+
+#define HAS_EVENTS(events) ((events) != KV_EVENTS_NONE && (events) != KV_EVENTS_OWN)
+#define ON_INODE(kind, args) (((kind) == KV_KIND_FILE_QUERY || (kind) == KV_KIND_FILE_CHANGE) && (args) & A_INO)
+#define ROW(code, name, kind, sender, where, space, adds, work, events, level, role, confined, footprint, contents, args, reply) \
+    _Static_assert((code) > 0 && (code) != KV_CODE_ESCAPE, "the code of " name " is reserved"); \
+    _Static_assert((code) < KV_CODE_ESCAPE || (level) >= LEVEL_0_4, "older releases cannot decode " name); \
+    _Static_assert((footprint) >= KV_FOOTPRINT_ATTRS || !(ON_INODE(kind, args) || HAS_EVENTS(events)), \
+                   name " uses files, so it needs a footprint, or it would recall no lease"); \
+    _Static_assert((events) != KV_EVENTS_NONE || (footprint) < KV_FOOTPRINT_WRITES || (code) == KV_KEPT_MARK || \
+                   (footprint) == KV_FOOTPRINT_UNNAMED, name " changes files, so it needs events for watches and write-back"); \
+    _Static_assert((contents) != KV_CONTENTS_NONE || \
+                   ((events) != KV_EVENTS_WRITES && (events) != KV_EVENTS_COPIES && (events) != KV_EVENTS_SETS), \
+                   name " writes to files, so it must declare the contents that it uses"); \
+    _Static_assert((where) != KV_WHERE_ANY || (kind) < KV_KIND_CHANGE || !(HAS_EVENTS(events) || (role) == KV_ROLE_WRITER), \
+                   name " changes files, so a standby must refuse it"); \
+    _Static_assert((adds) != KV_ADDS_ROWS || (space) == KV_SPACE_NEVER || (events) != KV_EVENTS_WRITES, \
+                   name " needs space for a file, so it must declare what it adds to quotas");
 KV_OPS(X)
-#undef X
+/* clang-format on */
 
 const struct kv_op_info *kv__op_info(unsigned code)
 {

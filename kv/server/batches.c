@@ -67,21 +67,14 @@ static uint64_t rows_of_entries(const struct kv_server *s, struct slice request)
 /* Estimates the cost of applying a change. Some operations can touch thousands of rows. */
 static uint32_t work_of(const struct kv_server *s, const struct kv_op *op)
 {
+    const enum kv_work declared = kv__op_info(op->code)->work;
+    if (declared != KV_WORK_VARIES) return declared == KV_WORK_DEAR ? KV_DEAR_CHANGE : 1;
     uint64_t rows = 0;
     uint32_t work = 1;
     switch (op->code) {
     case KV_TXN:
         work = KV_DEAR_CHANGE;
         rows = rows_of_steps(s, op->data);
-        break;
-    case KV_RENAME:
-    case KV_DISPLACE:
-    case KV_FALLOCATE:
-    case KV_LOCK_RECALL:
-    case KV_LOCK_EVICT:
-    case KV_SESSION_CLOSE:
-    case KV_SESSION_EXPIRE:
-        work = KV_DEAR_CHANGE;
         break;
     case KV_ENTRY_CHANGE:
         rows = rows_of_entries(s, op->data);
@@ -102,16 +95,9 @@ static uint32_t work_of(const struct kv_server *s, const struct kv_op *op)
     case KV_RELEASE:
         rows = op->data.n / sizeof(uint64_t);
         break;
-    case KV_PUT:
-    case KV_REPLACE:
-    case KV_SET:
-    case KV_APPEND:
-    case KV_CAS:
-    case KV_DELETE:
-        rows = rows_of(s, kv_effect_of(op), op->name);
-        break;
     default:
-        break;
+        check(kv__op_info(op->code)->footprint == KV_FOOTPRINT_KEY && "work_of() needs a case for this operation");
+        rows = rows_of(s, kv_effect_of(op), op->name);
     }
     return work + (uint32_t)min_u64(rows / KV_MORE_ROWS, KV_ENTRY_CHANGES);
 }

@@ -97,30 +97,35 @@ static uint64_t growth_of_entries(struct slice request)
     return bytes;
 }
 
+static uint64_t varying_growth(const struct kv_op *op)
+{
+    if (op->code == KV_ENTRY_SESSION_CHANGE) return FILE_BYTES + op->data.n;
+    if (op->code == KV_LEASE_ACQUIRE) return FILE_BYTES + op->data.n / KV_LEASE_REQUEST_BYTES * LEASE_BYTES;
+    if (op->code == KV_LEASE_STREAM) return min_u64(op->len, KV_LEASE_BATCH_MAX) * FILE_BYTES;
+    check(op->code == KV_STANDBY_IMPORT && "varying_growth() needs a case for this operation");
+    return 4 * op->name2.n + min_u64(op->data.n, 16 * op->name2.n);
+}
+
 uint64_t memory_growth_of(const struct kv_op *op)
 {
-    switch (op->code) {
-    case KV_ENTRY_CHANGE:
-        return growth_of_entries(op->data);
-    case KV_ENTRY_SESSION_CHANGE:
-    case KV_SETXATTR:
+    switch (kv__op_info(op->code)->adds) {
+    case KV_ADDS_ROWS:
+    case KV_ADDS_NAME:
+    case KV_ADDS_DATA:
+        break;
+    case KV_ADDS_XATTR:
         return FILE_BYTES + op->data.n;
-    case KV_COPY_RANGE: /* The extents may have tables of blocks. */
+    case KV_ADDS_RESERVED:
+        return FILE_BYTES + min_u64(op->len, COPIED_EXTENTS_MAX) * EXTENT_BYTES;
+    case KV_ADDS_SHARED: /* The extents may have tables of blocks. */
         return FILE_BYTES + min_u64(op->len, COPIED_EXTENTS_MAX) * EXTENT_BYTES +
                min_u64(op->len / FS_PACK_BLOCK * sizeof(uint16_t), (uint64_t)COPIED_EXTENTS_MAX * FS_PACK_ENCODED_MAX);
-    case KV_FALLOCATE:
-        return FILE_BYTES + min_u64(op->len, COPIED_EXTENTS_MAX) * EXTENT_BYTES;
-    case KV_TXN:
-        return growth_of_transaction(op->data);
-    case KV_LEASE_ACQUIRE:
-        return FILE_BYTES + op->data.n / KV_LEASE_REQUEST_BYTES * LEASE_BYTES;
-    case KV_LEASE_STREAM:
-        return min_u64(op->len, KV_LEASE_BATCH_MAX) * FILE_BYTES;
-    case KV_STANDBY_IMPORT:
-        return 4 * op->name2.n + min_u64(op->data.n, 16 * op->name2.n);
-    default:
-        return growth_of_key(op->name) + 2 * op->name2.n + op->table.n;
+    case KV_ADDS_STEPS:
+        return op->code == KV_TXN ? growth_of_transaction(op->data) : growth_of_entries(op->data);
+    case KV_ADDS_VARIES:
+        return varying_growth(op);
     }
+    return growth_of_key(op->name) + 2 * op->name2.n + op->table.n;
 }
 
 /* Decides for a change that a full disk accepts. A mount whose request for leases fails gives up all its leases, and

@@ -118,9 +118,9 @@ static void note_hole(struct cache *c, const struct kv_op *op, const struct fs_a
 {
     if (!before->ino || reply->attr.version != before->version + 1) return;
     uint64_t off = before->size, end = reply->attr.size;
-    if (op->code == KV_WRITE) end = min_u64(end, reply->off);
-    if (op->code == KV_COPY_RANGE) end = min_u64(end, op->off2);
-    if (op->code == KV_FALLOCATE && op->flags & (FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE)) {
+    if (op->code != KV_FALLOCATE) {
+        end = min_u64(end, op->code == KV_WRITE ? reply->off : kv_file_effect_of(op).first);
+    } else if (op->flags & (FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE)) {
         off = min_u64(off, op->off);
         end = min_u64(end, op->off + op->len);
     }

@@ -14,6 +14,7 @@
 #include <sys/stat.h>
 
 #include "fs/accounts/account.h"
+#include "kv/proto/file_effect.h"
 #include "mount/caller/proc.h"
 
 enum { ID_MAP_MAX = 4096, DECIMAL = 10 };
@@ -112,9 +113,8 @@ static bool adds_name(const struct kv_op *op)
 /* Returns the inode whose set-id bits the operation may clear, or 0. */
 static uint64_t setid_target(const struct kv_op *op)
 {
-    if (op->code == KV_COPY_RANGE) return op->ino2;
-    bool clears = op->code == KV_WRITE || op->code == KV_FALLOCATE || op->code == KV_SETATTR || op->code == KV_SETXATTR;
-    return clears ? op->ino : 0;
+    const struct kv_file_effect effect = kv_file_effect_of(op);
+    return effect.contents || op->code == KV_SETATTR || op->code == KV_SETXATTR ? effect.ino : 0;
 }
 
 void mount__caller_describe(struct request *r)

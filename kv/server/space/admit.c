@@ -176,9 +176,9 @@ static bool is_tight(const struct fs *fs, const struct kv_op *op)
     struct fs_volume first;
     struct estimate e = {.fs = fs, .growth = {.bytes = kv_op_plain_bytes(op) + BLOCK, .files = 1 + op->name.n}};
     if (!fs_volume_next(fs, 0, &first) && !fs_accounting(fs).generation) return false;
-    if (op->code == KV_FALLOCATE || op->code == KV_COPY_RANGE) e.growth.bytes += min_u64(op->len, FS_SIZE_MAX);
-    if (op->code == KV_TXN || op->code == KV_ENTRY_CHANGE)
-        e.growth = (struct fs_amount){op->data.n * BLOCKS_PER_TXN_BYTE, op->data.n};
+    const enum kv_adds adds = kv__op_info(op->code)->adds;
+    if (adds == KV_ADDS_RESERVED || adds == KV_ADDS_SHARED) e.growth.bytes += min_u64(op->len, FS_SIZE_MAX);
+    if (adds == KV_ADDS_STEPS) e.growth = (struct fs_amount){op->data.n * BLOCKS_PER_TXN_BYTE, op->data.n};
     kv_payers(fs, op, estimate_account, &e);
     return e.tight;
 }

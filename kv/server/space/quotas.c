@@ -213,16 +213,15 @@ static void judge_payer(void *ctx, uint64_t account, uint64_t ino)
 /* COPY_RANGE only shares data, so `undelete` keeps working. */
 static bool stores_data(const struct kv__store *st, const struct kv_op *op)
 {
-    if (op->code == KV_FALLOCATE || op->code == KV_TXN || op->code == KV_ENTRY_CHANGE)
-        return kv__full_disk_error(st, op) != 0;
-    return op->code == KV_WRITE || kv_stores_value(kv_effect_of(op));
+    const enum kv_adds adds = kv__op_info(op->code)->adds;
+    return (adds == KV_ADDS_DATA || adds == KV_ADDS_RESERVED || adds == KV_ADDS_STEPS) && kv__full_disk_error(st, op);
 }
 
 static bool stores_metadata(const struct kv__store *st, const struct kv_op *op)
 {
-    if (op->code == KV_CREATE) return kv__full_disk_error(st, op) != 0;
+    const enum kv_adds adds = kv__op_info(op->code)->adds;
     if (op->code == KV_MKNOD) return op->caller.known || !slice_eq(op->name, slice_str(FS_RESCUE_NAME));
-    return op->code == KV_LINK || op->code == KV_SETXATTR || op->code == KV_COPY_RANGE;
+    return (adds == KV_ADDS_NAME || adds == KV_ADDS_XATTR || adds == KV_ADDS_SHARED) && kv__full_disk_error(st, op);
 }
 
 int kv__quotas_admit(struct kv_server *s, const struct kv_op *op, bool lacks_space)

@@ -50,7 +50,8 @@ struct kv_statfs kv__space_statfs(struct kv_server *s) { return kv__place_df(s->
 /* An invalid operation reserves nothing; it gets its own error when it is applied. */
 static uint64_t bytes_to_reserve(const struct fs *fs, const struct kv_op *op)
 {
-    if (op->code != KV_FALLOCATE || (op->flags & ~(uint32_t)(FALLOC_FL_KEEP_SIZE | FALLOC_FL_ZERO_RANGE))) return 0;
+    if (kv__op_info(op->code)->adds != KV_ADDS_RESERVED) return 0;
+    if (op->code == KV_FALLOCATE && op->flags & ~(uint32_t)(FALLOC_FL_KEEP_SIZE | FALLOC_FL_ZERO_RANGE)) return 0;
     int64_t holes = fs_unallocated(fs, op->ino, op->off, op->len);
     return holes < 0 ? 0 : (uint64_t)holes;
 }
@@ -77,7 +78,7 @@ static bool fits(struct kv_server *s, const struct budget_balance *b, const stru
 {
     if (op->code != KV_WRITE && fs_inos_exhausted(&s->store->fs)) return false;
     if (logs_take(s, b, b->promised.credit + bytes)) {
-        if (op->code == KV_FALLOCATE) return budget_fits_reservation(b, bytes, new_reservations(s, op));
+        if (kv__op_info(op->code)->adds == KV_ADDS_RESERVED) return budget_fits_reservation(b, bytes, new_reservations(s, op));
         if (budget_fits(b, bytes)) return true;
     }
     return uses_reservation(s, b, op) && budget_fits_reserved(b, bytes) && logs_take(s, b, bytes);

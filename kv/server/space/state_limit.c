@@ -7,6 +7,7 @@
 
 #include <sys/stat.h>
 
+#include "kv/proto/file_effect.h"
 #include "fs/snapshots/of_volume.h"
 #include "kv/proto/entries.h"
 #include "kv/space/memory.h"
@@ -60,7 +61,7 @@ static struct removal removal_of(const struct fs *fs, const struct kv_op *op)
     const struct kv_op unlink_target = {.code = KV_UNLINK, .ino = op->ino2, .name = op->name2};
     if (op->code == KV_RENAME) op = &unlink_target;
     struct removal r = {.fs = fs, .of_names = removes_names(op)};
-    if (r.of_names || op->code == KV_SETATTR || op->code == KV_SETFLAGS || op->code == KV_REMOVEXATTR)
+    if (r.of_names || (kv_file_effect_of(op).attributes && op->code != KV_SETXATTR))
         kv_footprint(fs, op, count_file, &r);
     return r;
 }

@@ -234,100 +234,46 @@ static int check_diff(const struct check *k, const struct kv_op *op)
 
 /* ---- the rules ---- */
 
-enum rule {
-    DENIED,    /* This is the default for a new operation. */
-    SESSION,   /* It affects only the caller's session. Grants and streamed changes are checked in lease_exec.c. */
-    ALLOWED,   /* It reveals no file, but the volume must exist. */
-    OWN,       /* OFF must be the caller's session. */
-    INODE,     /* INO must be in the volume. */
-    FOOTPRINT, /* So must INO2, and all that the names lead to. */
-    ON_PATH,
-    LOCK,
-    KEYS,
-    ENTRIES, /* NAME must be the volume. */
-    STREAM,
-    WAIT,
-    BACKUP,
-    OWN_VOLUME,
-    OWN_SNAPSHOTS,
-};
-
-static enum rule rule_of(enum kv_code code)
-{
-    /* clang-format off */
-    static const uint8_t rules[] = {
-        [KV_SESSION_OPEN] = SESSION, [KV_SESSION_KEEP] = SESSION, [KV_SESSION_CLOSE] = SESSION, [KV_RELEASE] = SESSION,
-        [KV_LEASE_OPEN] = SESSION, [KV_LEASE_ACQUIRE] = SESSION, [KV_LEASE_STREAM] = SESSION, [KV_LEASE_POLL] = SESSION,
-        [KV_STATFS] = ALLOWED, [KV_SNAPSHOT_PREPARE] = ALLOWED, [KV_SNAPSHOT_OPEN] = ALLOWED,
-        [KV_VOLUME_PREPARE] = ALLOWED, [KV_VOLUME_PIN] = ALLOWED, [KV_SNAPSHOT_LIST] = ALLOWED,
-        [KV_SNAPSHOT_HOLD] = ALLOWED, [KV_ERA_CHECK] = SESSION, [KV_LEASE_PROGRAMS] = SESSION,
-        [KV_OWED] = OWN, [KV_LOCK_POLL] = OWN,
-        [KV_READLINK] = INODE, [KV_READDIR] = INODE, [KV_READ] = INODE, [KV_READ_AT] = INODE, [KV_READ_PROBE] = INODE,
-        [KV_SEEK] = INODE, [KV_EDITS] = INODE, [KV_PEEK] = INODE, [KV_WITHDRAWN] = INODE,
-        [KV_GETXATTR] = INODE, [KV_LISTXATTR] = INODE, [KV_VOLUME_STATFS] = INODE,
-        [KV_SETATTR] = INODE, [KV_WRITE] = INODE, [KV_FALLOCATE] = INODE, [KV_SETXATTR] = INODE,
-        [KV_REMOVEXATTR] = INODE, [KV_SETFLAGS] = INODE, [KV_MKNOD] = INODE, [KV_TMPFILE] = INODE,
-        [KV_CREATE] = FOOTPRINT, [KV_LINK] = FOOTPRINT, [KV_UNLINK] = FOOTPRINT, [KV_RMDIR] = FOOTPRINT,
-        [KV_RENAME] = FOOTPRINT, [KV_COPY_RANGE] = FOOTPRINT,
-        [KV_LOOKUP] = ON_PATH, [KV_GETATTR] = ON_PATH,
-        [KV_LOCK] = LOCK, [KV_LOCK_RETURN] = LOCK, [KV_LOCK_QUERY] = LOCK, [KV_LOCK_RECLAIM] = SESSION,
-        [KV_FEED_SUBSCRIBE] = ALLOWED, [KV_FEED_CLOSED] = SESSION, [KV_FEED_POLL] = INODE,
-        [KV_GET] = KEYS, [KV_LIST] = KEYS, [KV_PUT] = KEYS, [KV_APPEND] = KEYS, [KV_DELETE] = KEYS, [KV_CAS] = KEYS,
-        [KV_REPLACE] = KEYS, [KV_SET] = KEYS,
-        [KV_TXN] = KEYS,
-        [KV_KEPT_MARK] = INODE, [KV_KEPT_STATE] = INODE, [KV_KEPT_UNMARK] = SESSION, [KV_KEPT_POLL] = SESSION,
-        [KV_KEPT_LIST] = KEYS,
-        [KV_ENTRY_READ] = ENTRIES, [KV_ENTRY_CHANGE] = ENTRIES, [KV_ENTRY_SESSION_READ] = ENTRIES,
-        [KV_ENTRY_SESSION_CHANGE] = ENTRIES,
-        [KV_LEASE_POSITION] = STREAM, [KV_LEASE_RESUME] = STREAM, [KV_LEASE_RESCUED] = STREAM,
-        [KV_LEASE_WAIT] = WAIT, [KV_LEASE_PAGE] = INODE, [KV_DU] = INODE,
-        [KV_SNAPSHOT_SCAN] = BACKUP, [KV_SNAPSHOT_READ] = BACKUP, [KV_SNAPSHOT_READ_AT] = BACKUP,
-        [KV_SNAPSHOT_DIFF] = BACKUP, [KV_WHEN_FULL_GET] = ALLOWED,
-        [KV_VOLUME_LIST] = OWN_VOLUME, [KV_QUOTA_GET] = INODE, [KV_VOLUME_MARK] = INODE, [KV_VOLUME_USE] = INODE,
-        [KV_VSNAP_LIST] = OWN_SNAPSHOTS, [KV_VSNAP_FIND] = OWN_SNAPSHOTS,
-    };
-    /* clang-format on */
-    return code < sizeof rules ? rules[code] : DENIED;
-}
-
-bool kv__confinable(enum kv_code code) { return rule_of(code) != DENIED; }
+bool kv__confinable(enum kv_code code) { return kv__op_info(code)->confined != KV_CONFINED_DENIED; }
 
 int kv__confine(const struct kv__store *st, const struct kv__confinement *c, const struct kv_op *op)
 {
     struct check k = {.st = st, .fs = &st->fs, .c = c};
     struct fs_volume volume;
-    enum rule rule = rule_of(op->code);
-    if (rule == SESSION) return 0;
-    if (rule == OWN) return c->session && op->off == c->session ? 0 : op->code == KV_LOCK_POLL ? QE_SESSION : -EACCES;
-    if (!c->volume) return -EACCES;
+    const enum kv_confined rule = kv__op_info(op->code)->confined;
+    if (!c->volume && rule != KV_CONFINED_SESSION && rule != KV_CONFINED_OWN) return -EACCES;
     switch (rule) {
-    case ALLOWED:
+    case KV_CONFINED_DENIED:
+        break;
+    case KV_CONFINED_SESSION:
+    case KV_CONFINED_ALLOWED:
         return 0;
-    case INODE:
+    case KV_CONFINED_OWN:
+        return c->session && op->off == c->session ? 0 : op->code == KV_LOCK_POLL ? QE_SESSION : -EACCES;
+    case KV_CONFINED_INODE:
         return check_inode(&k, op->ino);
-    case FOOTPRINT:
+    case KV_CONFINED_FOOTPRINT:
         return check_footprint(&k, op);
-    case ON_PATH:
+    case KV_CONFINED_ON_PATH:
         return check_on_path(&k, op->ino, op->code == KV_LOOKUP ? fs_child(k.fs, op->ino, op->name, NULL) : op->ino);
-    case LOCK:
+    case KV_CONFINED_LOCK:
         return check_lock(&k, op->ino);
-    case KEYS:
+    case KV_CONFINED_KEYS:
         return check_keys(&k, op);
-    case ENTRIES:
+    case KV_CONFINED_ENTRIES:
         return fs_volume_at(k.fs, op->name) == c->volume ? 0 : -EACCES;
-    case STREAM:
+    case KV_CONFINED_STREAM:
         return check_stream(&k, op);
-    case WAIT:
+    case KV_CONFINED_WAIT:
         return check_wait(&k, op);
-    case BACKUP:
+    case KV_CONFINED_BACKUP:
         return op->code == KV_SNAPSHOT_DIFF ? check_diff(&k, op) : check_backup(&k, op);
-    case OWN_SNAPSHOTS:
+    case KV_CONFINED_OWN_SNAPSHOTS:
         return kv__volume_snapshots_subject(k.fs, op) == c->volume ? 0 : -EACCES;
-    case OWN_VOLUME:
+    case KV_CONFINED_OWN_VOLUME:
         if (!(op->flags & KV_VOLUME_ONLY_ONE)) return -EACCES;
         if (op->flags & KV_VOLUME_UNSCHEDULED) return fs_untagged(op->ino) + 1 == c->volume ? 0 : -EACCES;
         return fs_volume_next(k.fs, op->ino, &volume) && volume.id == c->volume ? 0 : -EACCES;
-    default:
-        return -EACCES;
     }
+    return -EACCES;
 }

@@ -1,5 +1,5 @@
 /* footprint.c - which inodes an operation uses. The store finds conflicting leases with it, and a mount decides with it
- * whether its cache can answer. Every new operation on inodes must be listed here. */
+ * whether its cache can answer. */
 #include "kv/store/entries/entries.h"
 
 #include <fcntl.h>
@@ -115,99 +115,54 @@ static void use_heirs(struct walk w, const struct kv_op *op)
     fs_view_close(&view);
 }
 
-/* These operations name their files by keys. */
-static void use_paths(const struct walk *w, const struct kv_op *op)
-{
-    switch (op->code) {
-    case KV_GET:
-    case KV_PUT:
-    case KV_REPLACE:
-    case KV_SET:
-    case KV_APPEND:
-    case KV_CAS:
-    case KV_DELETE:
-        use_key(w, kv_effect_of(op), op->name, 1);
-        break;
-    case KV_TXN:
-        use_transaction(w, op->data);
-        break;
-    case KV_ENTRY_READ:
-    case KV_ENTRY_CHANGE:
-    case KV_ENTRY_SESSION_CHANGE:
-        kv__entries_paths(w->fs, op, use_entry, w);
-        break;
-    default:
-        break;
-    }
-}
-
 void kv_footprint(const struct fs *fs, const struct kv_op *op, kv_access_fn *visit, void *ctx)
 {
     const struct walk *w = &(struct walk){fs, visit, ctx};
-    switch (op->code) {
-    case KV_GETATTR:
-    case KV_READLINK:
-    case KV_GETXATTR:
-    case KV_LISTXATTR:
-    case KV_TMPFILE:
-        use(w, op->ino, KV_ACCESS_ATTR);
-        break;
-    case KV_EDITS:
-    case KV_LEASE_PAGE:
-    case KV_READDIR:
-    case KV_READ:
-    case KV_READ_PROBE:
-    case KV_SEEK:
-        use(w, op->ino, KV_ACCESS_READ);
-        break;
-    case KV_LOOKUP:
-        use_name(w, op->ino, KV_ACCESS_READ, op->name, KV_ACCESS_ATTR);
-        break;
-    case KV_CREATE:
-        use_name(w, op->ino, KV_ACCESS_WRITE, op->name, KV_ACCESS_ATTR);
-        break;
-    case KV_KEPT_MARK:
-    case KV_MKNOD:
-    case KV_WRITE:
-    case KV_FALLOCATE:
-        use(w, op->ino, KV_ACCESS_WRITE);
-        break;
-    case KV_SETATTR:
-        use(w, op->ino, op->flags & (FS_SET_MODE | FS_SET_UID | FS_SET_GID) ? KV_ACCESS_RIGHTS : KV_ACCESS_WRITE);
-        break;
-    case KV_SETFLAGS:
-    case KV_SETXATTR:
-    case KV_REMOVEXATTR:
-        use(w, op->ino, KV_ACCESS_RIGHTS);
-        break;
-    case KV_LINK:
-    case KV_COPY_RANGE:
+    const struct kv_op_info *info = kv__op_info(op->code);
+    switch (info ? info->footprint : KV_FOOTPRINT_NONE) {
+    case KV_FOOTPRINT_NONE:
+    case KV_FOOTPRINT_VOLUME:
+    case KV_FOOTPRINT_TREE:
+        return;
+    case KV_FOOTPRINT_ATTRS:
+    case KV_FOOTPRINT_UNNAMED:
+        return use(w, op->ino, KV_ACCESS_ATTR);
+    case KV_FOOTPRINT_READS:
+        return use(w, op->ino, KV_ACCESS_READ);
+    case KV_FOOTPRINT_FINDS:
+        return use_name(w, op->ino, KV_ACCESS_READ, op->name, KV_ACCESS_ATTR);
+    case KV_FOOTPRINT_HEIRS:
+        return use_heirs(*w, op);
+    case KV_FOOTPRINT_RESUMES:
+        return use_conditions(w, op->data);
+    case KV_FOOTPRINT_KEY:
+        return use_key(w, kv_effect_of(op), op->name, 1);
+    case KV_FOOTPRINT_KEYS:
+        return use_transaction(w, op->data);
+    case KV_FOOTPRINT_ENTRIES:
+        return kv__entries_paths(fs, op, use_entry, w);
+    case KV_FOOTPRINT_WRITES:
+    case KV_FOOTPRINT_MAKES:
+        return use(w, op->ino, KV_ACCESS_WRITE);
+    case KV_FOOTPRINT_RIGHTS:
+        return use(w, op->ino, KV_ACCESS_RIGHTS);
+    case KV_FOOTPRINT_SETS:
+        return use(w, op->ino, op->flags & (FS_SET_MODE | FS_SET_UID | FS_SET_GID) ? KV_ACCESS_RIGHTS : KV_ACCESS_WRITE);
+    case KV_FOOTPRINT_COPIES:
+    case KV_FOOTPRINT_LINKS:
         use(w, op->ino2, KV_ACCESS_WRITE);
-        use(w, op->ino, op->code == KV_LINK ? KV_ACCESS_WRITE : KV_ACCESS_READ);
-        break;
-    case KV_UNLINK:
-    case KV_RMDIR:
-    case KV_VOLUME_CREATE:
-    case KV_VOLUME_CREATE_WITH:
-    case KV_VOLUME_DELETE:
-    case KV_RENAME:
+        return use(w, op->ino, info->footprint == KV_FOOTPRINT_LINKS ? KV_ACCESS_WRITE : KV_ACCESS_READ);
+    case KV_FOOTPRINT_OPENS:
+        return use_name(w, op->ino, KV_ACCESS_WRITE, op->name, KV_ACCESS_ATTR);
+    case KV_FOOTPRINT_TAKES:
+        return use_name(w, op->ino, KV_ACCESS_WRITE, op->name, KV_ACCESS_MOVE);
+    case KV_FOOTPRINT_MOVES:
         /* The loop check of a rename also reads the parent links of ancestors. No holder changes those locally. */
         use_name(w, op->ino, KV_ACCESS_WRITE, op->name, KV_ACCESS_MOVE);
-        if (op->code == KV_RENAME) use_name(w, op->ino2, KV_ACCESS_WRITE, op->name2, KV_ACCESS_MOVE);
-        break;
-    case KV_DISPLACE:
+        return use_name(w, op->ino2, KV_ACCESS_WRITE, op->name2, KV_ACCESS_MOVE);
+    case KV_FOOTPRINT_DISPLACES:
         use_name(w, op->ino, KV_ACCESS_WRITE, op->name, KV_ACCESS_MOVE);
-        use(w, op->ino2, KV_ACCESS_MOVE);
-        break;
-    case KV_WITHDRAWN:
-        use_heirs(*w, op);
-        break;
-    case KV_LEASE_RESUME:
-        use_conditions(w, op->data);
-        break;
-    default:
-        use_paths(w, op);
-        break;
+        return use(w, op->ino2, KV_ACCESS_MOVE);
     }
 }
 

@@ -12,21 +12,10 @@ bool kv__cacheable(const struct kv__store *st, uint64_t ino, struct fs_attr *att
 
 static void export_changed_names(const struct fs *fs, const struct kv_op *op, uint64_t dir, struct buf *out)
 {
-    switch (op->code) {
-    case KV_MKNOD:
-    case KV_CREATE:
-    case KV_UNLINK:
-    case KV_RMDIR:
-    case KV_RENAME:
-        if (dir == op->ino) fs_export_entry(fs, dir, op->name, out);
-        if (op->code == KV_RENAME && dir == op->ino2) fs_export_entry(fs, dir, op->name2, out);
-        break;
-    case KV_LINK:
-        if (dir == op->ino2) fs_export_entry(fs, dir, op->name, out);
-        break;
-    default:
-        break;
-    }
+    const enum kv_footprint footprint = kv__op_info(op->code)->footprint;
+    if (footprint >= KV_FOOTPRINT_MAKES && dir == op->ino) fs_export_entry(fs, dir, op->name, out);
+    if (footprint == KV_FOOTPRINT_MOVES && dir == op->ino2) fs_export_entry(fs, dir, op->name2, out);
+    if (footprint == KV_FOOTPRINT_LINKS && dir == op->ino2) fs_export_entry(fs, dir, op->name, out);
 }
 
 void kv__lease_images(const struct kv__store *st, struct buf *out)

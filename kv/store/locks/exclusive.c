@@ -40,27 +40,18 @@ bool kv__exclusive_is_hold(const struct kv__store *st, const struct kv_op *op)
 
 /* ---- the rule of LEVEL_0_12 ---- */
 
-/* INO is the directory for each of these. A restore or rollback needs one for every file that it adds or replaces. */
-static bool changes_names(const struct kv_op *op)
+/* Returns the directory whose names it changes, or 0. A restore or rollback does so for every file that it adds. */
+static uint64_t changed_directory(const struct kv_op *op)
 {
-    switch (op->code) {
-    case KV_MKNOD:
-    case KV_CREATE:
-    case KV_TMPFILE:
-    case KV_UNLINK:
-    case KV_RMDIR:
-    case KV_RENAME:
-    case KV_DISPLACE:
-        return true;
-    default:
-        return false;
-    }
+    const struct kv_op_info *info = kv__op_info(op->code);
+    if (info->kind != KV_KIND_FILE_CHANGE || info->footprint < KV_FOOTPRINT_LINKS) return 0;
+    return info->footprint == KV_FOOTPRINT_LINKS ? op->ino2 : op->ino;
 }
 
 static int first_refusal(const struct kv__store *st, const struct kv_op *op)
 {
     if (st->cur.mount) return st->site != KV_SITE_PRIMARY && requests_volume(op) ? -EROFS : 0;
-    const uint64_t directory = op->code == KV_LINK ? op->ino2 : changes_names(op) ? op->ino : 0;
+    const uint64_t directory = changed_directory(op);
     return directory && kv__exclusive_holder(st, fs_volume_of(&st->fs, directory)) ? -EBUSY : 0;
 }
 

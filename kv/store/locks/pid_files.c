@@ -22,18 +22,9 @@ uint64_t kv__pid_file_holder(const struct kv__store *st, uint64_t ino)
 /* A stream is resumed only if its files are unchanged, so it cannot touch one whose id was written after its lease. */
 static bool spares_files(const struct kv_op *op)
 {
-    switch (op->code) {
-    case KV_SETATTR:
-        return !(op->flags & FS_SET_SIZE);
-    case KV_LINK:
-    case KV_SETFLAGS:
-    case KV_SETXATTR:
-    case KV_REMOVEXATTR:
-    case KV_LEASE_RESUME:
-        return true;
-    default:
-        return false;
-    }
+    const enum kv_footprint footprint = kv__op_info(op->code)->footprint;
+    if (footprint == KV_FOOTPRINT_SETS) return !(op->flags & FS_SET_SIZE);
+    return footprint == KV_FOOTPRINT_LINKS || footprint == KV_FOOTPRINT_RIGHTS || footprint == KV_FOOTPRINT_RESUMES;
 }
 
 struct holders {

@@ -66,34 +66,11 @@ bool kv__adoption_delays(const struct kv__store *st, const struct kv_op *op)
 {
     const uint64_t root = kv_is_change(op->code) ? fs_adoption_root(&st->fs) : 0;
     if (!root) return false;
-    switch (op->code) {
-    case KV_WRITE:
-    case KV_FALLOCATE:
-    case KV_COPY_RANGE:
-    case KV_KEPT_MARK:
-    case KV_SETATTR:
-    case KV_SETFLAGS:
-    case KV_SETXATTR:
-    case KV_REMOVEXATTR:
-        return false;
-    case KV_SNAPSHOT_CREATE:
-    case KV_SNAPSHOT_TAKE:
-    case KV_SNAPSHOT_OPEN:
-    case KV_STANDBY_DEMOTE:
-    case KV_STANDBY_FOLLOW:
-        return true;
-    case KV_VSNAP_TAKE:
-    case KV_VSNAP_SCHEDULE:
-    case KV_VOLUME_SET:
-    case KV_VOLUME_EXCLUSIVE:
-    case KV_VOLUME_MARK:
-    case KV_VOLUME_PROTECT:
-    case KV_QUOTA_SET:
-        return op->ino == root;
-    default:
-        break;
-    }
-    struct intruder intruder = {&st->fs, op->code == KV_TMPFILE ? KV_ACCESS_ATTR : KV_ACCESS_WRITE, false};
+    const enum kv_footprint footprint = kv__op_info(op->code)->footprint;
+    if (footprint == KV_FOOTPRINT_TREE) return true;
+    if (footprint == KV_FOOTPRINT_VOLUME) return op->ino == root;
+    if (footprint >= KV_FOOTPRINT_WRITES && footprint < KV_FOOTPRINT_LINKS) return false; /* It changes no name. */
+    struct intruder intruder = {&st->fs, footprint == KV_FOOTPRINT_UNNAMED ? KV_ACCESS_ATTR : KV_ACCESS_WRITE, false};
     kv_footprint(&st->fs, op, check_inode, &intruder);
     return intruder.found;
 }

@@ -38,35 +38,22 @@ static bool is_base(const struct kv__store *st, struct slice name)
 int kv__site_refusal(const struct kv__store *st, const struct kv_op *op)
 {
     if (st->site == KV_SITE_PRIMARY) return 0;
-    const struct kv_op_info *info = kv__op_info(op->code);
     bool standby = st->site == KV_SITE_STANDBY;
-    switch (op->code) {
-    case KV_SNAPSHOT_CREATE:
-    case KV_SNAPSHOT_TAKE:
-        return standby && kv__site_state(st).phase == KV_STANDBY_IDLE ? 0 : QE_STANDBY;
-    case KV_SNAPSHOT_DELETE:
-        return is_base(st, op->name) ? QE_STANDBY : 0;
-    case KV_LEASE_OPEN:
-    case KV_SNAPSHOT_OPEN:
-    case KV_VOLUME_PIN:
-    case KV_STANDBY_ADD:
-        return standby ? QE_STANDBY : 0;
-    case KV_VSNAP_PREPARE:
-    case KV_VSNAP_TAKE:
-    case KV_ENTRY_CHANGE:
-    case KV_ENTRY_SESSION_CHANGE:
-        return QE_STANDBY;
-    case KV_VOLUME_SET:
-    case KV_VOLUME_EXCLUSIVE:
-    case KV_VOLUME_PROTECT:
-    case KV_VOLUME_ADOPT:
-    case KV_VOLUME_WRITE_MODE:
+    switch (kv__op_info(op->code)->where) {
+    case KV_WHERE_ANY:
+        return 0;
+    case KV_WHERE_WRITABLE:
         return -EROFS;
-    default:
+    case KV_WHERE_PRIMARY:
         break;
+    case KV_WHERE_SOURCE:
+        return standby ? QE_STANDBY : 0;
+    case KV_WHERE_VARIES:
+        if (op->code == KV_SNAPSHOT_DELETE) return is_base(st, op->name) ? QE_STANDBY : 0;
+        if (op->code == KV_SNAPSHOT_CREATE || op->code == KV_SNAPSHOT_TAKE)
+            return standby && kv__site_state(st).phase == KV_STANDBY_IDLE ? 0 : QE_STANDBY;
     }
-    bool changes_files = info->events != KV_EVENTS_NONE && info->events != KV_EVENTS_OWN;
-    return changes_files || info->role == KV_ROLE_WRITER ? -EROFS : 0;
+    return QE_STANDBY;
 }
 
 /* ---- changes of the role ---- */

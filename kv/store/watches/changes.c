@@ -155,59 +155,50 @@ void kv__changes_before(const struct kv__store *st, const struct kv_op *op, stru
 {
     struct fs_attr attr = {0};
     *b = (struct kv__before){0};
-    switch (op->code) {
-    case KV_UNLINK: b->file = fs_lookup(&st->fs, op->ino, op->name, &attr) == 0 && S_ISREG(attr.mode); break;
-    case KV_RENAME: before_rename(st, op, b); break;
-    case KV_APPEND: b->file = op->data.n == 0 && fs_walk(&st->fs, op->name, &attr) == 0; break;
-    case KV_FALLOCATE: fs_getattr(&st->fs, op->ino, &attr); break;
-    case KV_VOLUME_DELETE: b->volume = fs_child(&st->fs, op->ino, op->name, NULL); break;
-    default: break;
-    }
+    const enum kv_events events = kv__op_info(op->code)->events;
+    if (op->code == KV_VOLUME_DELETE) b->volume = fs_child(&st->fs, op->ino, op->name, NULL);
+    else if (events == KV_EVENTS_REMOVES) b->file = fs_lookup(&st->fs, op->ino, op->name, &attr) == 0 && S_ISREG(attr.mode);
+    if (events == KV_EVENTS_MOVES) before_rename(st, op, b);
+    if (events == KV_EVENTS_WRITES && op->code != KV_WRITE) fs_getattr(&st->fs, op->ino, &attr);
+    if (op->code == KV_APPEND) b->file = op->data.n == 0 && fs_walk(&st->fs, op->name, &attr) == 0;
     b->version = attr.version;
 }
 
 void kv__changes_after(struct kv__store *st, const struct kv_op *op, const struct kv_reply *r, struct kv__before *b)
 {
     const struct fs_attr *attr = &r->attr;
-    switch (op->code) {
-    case KV_MKNOD:
+    switch (kv__op_info(op->code)->events) {
+    case KV_EVENTS_MAKES:
+        if (op->code == KV_VOLUME_CREATE || op->code == KV_VOLUME_CREATE_WITH) kv__history_place(&st->local.history, attr->ino);
         if (S_ISREG(attr->mode)) name_changed(st, KV_EVENT_PUT, op->ino, op->name, attr);
         break;
-    case KV_CREATE:
+    case KV_EVENTS_OPENS:
         if (r->off) name_changed(st, KV_EVENT_PUT, op->ino, op->name, attr);
         break;
-    case KV_LINK:
+    case KV_EVENTS_LINKS:
         if (S_ISREG(attr->mode)) name_changed(st, KV_EVENT_PUT, op->ino2, op->name, attr);
         break;
-    case KV_UNLINK:
+    case KV_EVENTS_REMOVES:
+        if (op->code == KV_VOLUME_DELETE) kv__history_unplace(&st->local.history, b->volume);
         if (b->file) name_changed(st, KV_EVENT_DELETE, op->ino, op->name, NULL);
         break;
-    case KV_RENAME: after_rename(st, op, b); break;
-    case KV_SETATTR:
+    case KV_EVENTS_MOVES: after_rename(st, op, b); break;
+    case KV_EVENTS_SETS:
         if (op->flags & FS_SET_SIZE) file_changed(st, op->ino, attr);
         break;
-    case KV_WRITE:
-        if (op->data.n) file_changed(st, op->ino, attr);
+    case KV_EVENTS_WRITES:
+        if (op->code == KV_WRITE ? op->data.n > 0 : attr->version != b->version) file_changed(st, op->ino, attr);
         break;
-    case KV_FALLOCATE:
-        if (attr->version != b->version) file_changed(st, op->ino, attr);
-        break;
-    case KV_COPY_RANGE:
+    case KV_EVENTS_COPIES:
         if (r->off) file_changed(st, op->ino2, attr);
         break;
-    case KV_SETXATTR:
-    case KV_REMOVEXATTR: attribute_changed(st, op->ino, op->name); break;
-    case KV_PUT:
-    case KV_REPLACE:
-    case KV_SET:
-    case KV_CAS: kv__changes_key(st, KV_EVENT_PUT, op->name, attr); break;
-    case KV_APPEND:
-        if (!b->file || attr->version != b->version) kv__changes_key(st, KV_EVENT_PUT, op->name, attr);
+    case KV_EVENTS_ATTRIBUTES: attribute_changed(st, op->ino, op->name); break;
+    case KV_EVENTS_KEY:
+        if (op->code == KV_DELETE) kv__changes_key(st, KV_EVENT_DELETE, op->name, NULL);
+        else if (!b->file || attr->version != b->version) kv__changes_key(st, KV_EVENT_PUT, op->name, attr);
         break;
-    case KV_DELETE: kv__changes_key(st, KV_EVENT_DELETE, op->name, NULL); break;
-    case KV_VOLUME_CREATE_WITH:
-    case KV_VOLUME_CREATE: kv__history_place(&st->local.history, attr->ino); break;
-    case KV_VOLUME_DELETE: kv__history_unplace(&st->local.history, b->volume); break;
-    default: break;
+    case KV_EVENTS_KEYS:
+    case KV_EVENTS_OWN:
+    case KV_EVENTS_NONE: break;
     }
 }

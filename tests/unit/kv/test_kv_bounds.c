@@ -72,6 +72,8 @@ static struct result *measure_all(enum crowd crowd, unsigned count)
 static const char *judge(const struct row *row, enum crowd crowd, struct result few, struct result many)
 {
     if (!few.is_done || !many.is_done) return "its preparation has failed, or it has crashed";
+    if (few.status == -EINVAL && !row->status)
+        return "it fails with EINVAL; dispatch it in kv/store/exec.c or query.c, or correct its row";
     if (few.status != row->status || many.status != row->status) return "it has another status than its row expects";
     if (row->works_in_steps) return NULL;
     const bool grows = many.visits > few.visits + NOISE;

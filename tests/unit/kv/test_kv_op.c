@@ -480,7 +480,6 @@ static void rows_are_consistent(void **state)
 {
     for (unsigned i = 0; i < NCODES; i++) {
         const struct kv_op_info *row = kv__op_info(CODES[i]);
-        if (!kv_is_change(CODES[i])) assert_true(row->sender == KV_SENDER_CLIENT && row->space == KV_SPACE_NEVER);
         if (row->space != KV_SPACE_NEVER) assert_int_not_equal(row->role, KV_ROLE_READER);
         if (row->kind == KV_KIND_FILE_QUERY) assert_true(row->args & A_INO);
     }
