@@ -176,6 +176,25 @@ static void any_leader_finishes_it(void **state)
     finish(&r, dir, 2 * MANY);
 }
 
+/* The end of the adoption sets all options of the volume. */
+static void a_new_write_mode_outlasts_the_adoption(void **state)
+{
+    struct rig r;
+    struct fs_volume volume;
+    rig_start(&r, true, ROOMY);
+    const uint64_t dir = make_tree(&r, 2 * MANY);
+    assert_int_equal(rig_call(&r.a, SYNC), 0);
+    begin_adoption(&r, dir);
+    assert_true(sim_wait(r.cluster, is_moving, &r, 30000));
+    assert_false(has_ended(&r));
+    const struct kv_op op = {.code = KV_VOLUME_WRITE_MODE, .ino = dir, .flags = FS_VOLUME_WRITES_BACK};
+    assert_int_equal(rig_call(&r.kv, op), 0);
+    await_adoption(&r);
+    assert_true(fs_volume_get(fs_of(&r), dir, &volume));
+    assert_int_equal(volume.write_mode, FS_VOLUME_WRITES_BACK);
+    finish(&r, dir, 2 * MANY);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -184,6 +203,7 @@ int main(void)
         cmocka_unit_test(no_snapshot_has_half_a_volume),
         cmocka_unit_test(a_link_that_leaves_the_tree_ends_the_adoption_and_the_wait),
         cmocka_unit_test(any_leader_finishes_it),
+        cmocka_unit_test(a_new_write_mode_outlasts_the_adoption),
     };
     cmocka_set_test_filter(getenv("QFS_ONLY"));
     return cmocka_run_group_tests(tests, NULL, NULL);
