@@ -2,7 +2,7 @@
 #ifndef QFS_KV_PATH_H
 #define QFS_KV_PATH_H
 
-#include "kv/kv.h"
+#include "kv/waiter.h"
 
 /* The directory that lists the snapshots at the root of a mount, unless a real entry has this name. */
 #define KV_SNAPSHOTS_NAME ".snapshots"
@@ -19,14 +19,12 @@ bool kv_path_contains(struct slice dir, struct slice path);
 /* Stores the path in the form of a key, "a/b", without empty and "." components. Returns false if it has a "..". */
 bool kv_path_normalize(const char *path, struct buf *out);
 
-/* Runs one operation and waits for its reply. Returns its status. */
-typedef int kv_path_call_fn(void *ctx, const struct kv_op *op, struct kv_reply *reply);
 enum kv_path_mode {
     KV_PATH_FIND,
     KV_PATH_CREATE, /* A missing directory is created with mode 0755 and the owner of its parent. */
 };
 /* Follows a path from the directory *at, and stores there the last object that it has reached. It does not follow
  * symbolic links. */
-int kv_path_walk(kv_path_call_fn *call, void *ctx, struct slice path, enum kv_path_mode mode, struct fs_attr *at);
+int kv_path_walk(struct kv_waiter waiter, struct slice path, enum kv_path_mode mode, struct fs_attr *at);
 
 #endif

@@ -7,7 +7,7 @@
 struct comparison {
     struct backup_job *job;
     uint64_t inos[2];
-    struct backup__request requests[2];
+    struct kv_request requests[2];
 };
 
 /* Sends the operation for both files. Returns whether both requests have succeeded. */
@@ -15,10 +15,10 @@ static bool ask_both(struct comparison *c, struct kv_op op)
 {
     for (unsigned i = 0; i < 2; i++) {
         op.ino = c->inos[i];
-        backup__start(c->job, &c->requests[i], &op);
+        kv_request_start(&c->requests[i], backup__waiter(c->job), &op);
     }
-    int first = backup__finish(c->job, &c->requests[0]);
-    return backup__finish(c->job, &c->requests[1]) >= 0 && first >= 0;
+    int first = kv_request_finish(&c->requests[0]);
+    return kv_request_finish(&c->requests[1]) >= 0 && first >= 0;
 }
 
 static bool same_range(struct comparison *c, uint64_t off, uint64_t len)

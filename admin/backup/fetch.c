@@ -23,7 +23,7 @@ static void start_request(struct backup__fetch *f)
         if (next->len == 0) f->requested += sizeof *next;
     }
     op.data = buf_slice(&ranges);
-    backup__start(f->job, &f->window[f->started++ % FETCH_WINDOW], &op);
+    kv_request_start(&f->window[f->started++ % FETCH_WINDOW], backup__waiter(f->job), &op);
 }
 
 int backup__fetch_next(struct backup__fetch *f, uint64_t max, struct slice *out)
@@ -31,8 +31,8 @@ int backup__fetch_next(struct backup__fetch *f, uint64_t max, struct slice *out)
     if (f->ready.n == 0) {
         while (f->started - f->finished < FETCH_WINDOW && f->requested < f->queue.n) start_request(f);
         check(f->finished < f->started);
-        struct backup__request *request = &f->window[f->finished++ % FETCH_WINDOW];
-        int err = backup__finish(f->job, request);
+        struct kv_request *request = &f->window[f->finished++ % FETCH_WINDOW];
+        int err = kv_request_finish(request);
         if (err) return err;
         if (request->data.n != request->call.op.len) return QE_FRAME;
         f->ready = request->reply.data;
@@ -45,7 +45,7 @@ int backup__fetch_next(struct backup__fetch *f, uint64_t max, struct slice *out)
 void backup__fetch_free(struct backup__fetch *f)
 {
     for (unsigned i = 0; i < FETCH_WINDOW; i++) {
-        backup__finish(f->job, &f->window[i]);
+        kv_request_finish(&f->window[i]);
         buf_free(&f->window[i].data);
     }
     buf_free(&f->queue);

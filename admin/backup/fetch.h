@@ -12,7 +12,7 @@ struct backup__fetch {
     uint64_t session;
     struct buf queue; /* struct kv_file_range */
     size_t requested; /* bytes of the queue */
-    struct backup__request window[FETCH_WINDOW];
+    struct kv_request window[FETCH_WINDOW];
     uint64_t started, finished; /* counts of requests */
     struct slice ready;
 };

@@ -65,58 +65,47 @@ bool backup__predates(const struct backup_job *job, enum format_level level)
     return job->offline && job->offline->level < level;
 }
 
-void backup__send(struct backup_job *job, struct kv_call *call) { kv_call_patiently(job->kv, call, job->timeout_ms); }
-
-static void keep_reply(struct kv_call *call, const struct kv_reply *reply)
+static void send_request(struct kv_request *request)
 {
-    struct backup__request *request = container_of(call, struct backup__request, call);
-    buf_clear(&request->data);
-    if (reply->data.n) put_bytes(&request->data, reply->data);
-    request->reply = *reply;
-    request->reply.data = buf_slice(&request->data);
-    request->pending = false;
-    io_loop_stop(call->arg);
-}
-
-void backup__start(struct backup_job *job, struct backup__request *request, const struct kv_op *op)
-{
-    request->call = (struct kv_call){.op = *op, .done = keep_reply, .arg = job->loop};
-    request->pending = true;
-    if (job->offline)
-        request->query = job->offline->start(job->offline, op, &request->data);
+    struct backup_job *job = request->waiter.arg;
+    request->reply.status = job->err;
+    if (job->err)
+        request->done = true;
+    else if (job->offline)
+        request->call.priv = job->offline->start(job->offline, &request->call.op, &request->data);
     else
-        backup__send(job, &request->call);
+        kv_call_patiently(job->kv, &request->call, job->timeout_ms);
 }
 
-int backup__finish(struct backup_job *job, struct backup__request *request)
+static int await_reply(struct kv_request *request)
 {
-    if (job->offline && request->pending) {
-        job->offline->finish(request->query, &request->reply, &request->data);
-        request->pending = false;
+    struct backup_job *job = request->waiter.arg;
+    if (job->offline && !request->done) {
+        job->offline->finish(request->call.priv, &request->reply, &request->data);
+        request->done = true;
         if (job->err) request->reply.status = -ECANCELED;
     }
-    while (request->pending && !job->err) io_loop_run(job->loop);
-    if (request->pending) kv_cancel(job->kv, &request->call);
-    return request->reply.status;
+    while (!request->done && !job->err) io_loop_run(job->loop);
+    if (!request->done) kv_cancel(job->kv, &request->call);
+    return request->done ? request->reply.status : job->err;
+}
+
+static void wake(void *job) { io_loop_stop(((struct backup_job *)job)->loop); }
+
+struct kv_waiter backup__waiter(struct backup_job *job)
+{
+    return (struct kv_waiter){job->kv, .arg = job, .wait = await_reply, .wake = wake, .send = send_request};
 }
 
 int backup__ask(struct backup_job *job, const struct kv_op *op, struct kv_reply *reply, struct buf *data)
 {
-    struct backup__request request = {.reply.status = job->err};
-    if (!job->err) backup__start(job, &request, op);
-    const int status = backup__finish(job, &request);
     buf_clear(data);
-    if (request.reply.data.n) put_bytes(data, request.reply.data);
-    buf_free(&request.data);
-    request.reply.data = buf_slice(data);
-    if (reply) *reply = request.reply;
-    return status;
+    return kv_ask(backup__waiter(job), op, reply, data);
 }
 
 int backup__call(struct backup_job *job, const struct kv_op *op, struct kv_reply *reply)
 {
-    SCOPED_BUF unused = {0};
-    return backup__ask(job, op, reply, &unused);
+    return kv_ask(backup__waiter(job), op, reply, NULL);
 }
 
 int backup__get_xattr(struct backup_job *job, uint64_t ino, const char *name, struct buf *value)
@@ -131,20 +120,10 @@ int backup__statfs(struct backup_job *job, uint64_t dir, struct kv_statfs *out)
     return err ? err : kv_statfs_decode(buf_slice(&data), out);
 }
 
-int backup__append_page(void *job, const struct kv_op *op, uint64_t *off, struct buf *pages)
-{
-    SCOPED_BUF page = {0};
-    struct kv_reply reply;
-    const int err = backup__ask(job, op, &reply, &page);
-    if (off) *off = reply.off;
-    if (!err) put_bytes(pages, reply.data);
-    return err;
-}
-
 /* The scan explains a path that the identity may not read. */
 int backup__list_kept_pages(struct backup_job *job, struct slice path, struct buf *out)
 {
-    int err = kv_kept_list(backup__append_page, job, path, out);
+    int err = kv_kept_list(backup__waiter(job), path, out);
     if (err && err != -EACCES) backup_fail(job, err, "cannot list the files that have kept pages: %s", err_text(err));
     return job->err;
 }
@@ -209,14 +188,9 @@ void backup__paths_remove(struct omap *map, struct slice path)
     omap_del(map, slice_of(&key, sizeof key));
 }
 
-static int call_for_walk(void *job, const struct kv_op *op, struct kv_reply *reply)
-{
-    return backup__call(job, op, reply);
-}
-
 int backup__walk(struct backup_job *job, struct slice path, enum kv_path_mode mode, struct fs_attr *at)
 {
-    return kv_path_walk(call_for_walk, job, path, mode, at);
+    return kv_path_walk(backup__waiter(job), path, mode, at);
 }
 
 int backup__path_argument(struct backup_job *job, const char *dir, struct buf *out)

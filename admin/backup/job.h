@@ -9,15 +9,6 @@
 /* Formats a path in a message. The limit leaves room for the cause. */
 #define PATH_FORMAT "'%.400s'"
 
-/* A request that runs beside others, and whose reply is kept. It starts zeroed and can be reused. */
-struct backup__request {
-    struct kv_call call;
-    struct kv_reply reply;
-    struct buf data;
-    void *query; /* of job->offline */
-    bool pending;
-};
-
 /* Passes a message to job->warn, with its control characters replaced. */
 __attribute__((format(printf, 2, 3))) void backup__warn(struct backup_job *job, const char *format, ...);
 
@@ -33,18 +24,13 @@ bool backup__predates(const struct backup_job *job, enum format_level level);
  * of a directory above it that is copied as a whole, relative to the top. */
 void backup__note_copied(struct backup_job *job, const struct fs_attr *attr, struct slice within);
 
-/* Sends a call with the job's timeout. */
-void backup__send(struct backup_job *job, struct kv_call *call);
-void backup__start(struct backup_job *job, struct backup__request *request, const struct kv_op *op);
-/* Returns the status of the reply. If the job fails first, the request is cancelled. */
-int backup__finish(struct backup_job *job, struct backup__request *request);
+/* It sends nothing once the job has failed, and cancels a request if the job fails first. */
+struct kv_waiter backup__waiter(struct backup_job *job);
 /* These run one operation and return its status, or job->err if the job has failed before. `reply` may be NULL. The
  * reply's data replaces the contents of `data`. */
 int backup__ask(struct backup_job *job, const struct kv_op *op, struct kv_reply *reply, struct buf *data);
 int backup__call(struct backup_job *job, const struct kv_op *op, struct kv_reply *reply);
 int backup__get_xattr(struct backup_job *job, uint64_t ino, const char *name, struct buf *value);
-/* This one appends the data, for listings such as kv_kept_list(). `off` may be NULL. */
-int backup__append_page(void *job, const struct kv_op *op, uint64_t *off, struct buf *pages);
 /* Reads the space and the limits that apply in a directory. */
 int backup__statfs(struct backup_job *job, uint64_t dir, struct kv_statfs *out);
 /* Appends the kv_kept_list() of a normalized path. Returns job->err. */

@@ -68,15 +68,15 @@ int backup_find_omitted(struct backup_job *job, const struct fs_snapshot *snapsh
                         backup_omission_fn *report, void *ctx)
 {
     struct search s = {.job = job, .only = only, .places = omap_new(), .report = report, .ctx = ctx};
-    struct backup__request *window = xcalloc(QUERIES_MAX, sizeof *window);
+    struct kv_request *window = xcalloc(QUERIES_MAX, sizeof *window);
     if (count) fetch_volumes(&s);
     for (size_t started = 0, done = 0; done < count; done++) {
         for (; started < min_u64(count, done + QUERIES_MAX); started++) {
             const struct kv_op op = kv_op_unscheduled(only, fs_snapshot_tag(snapshots[started].id));
-            backup__start(job, &window[started % QUERIES_MAX], &op);
+            kv_request_start(&window[started % QUERIES_MAX], backup__waiter(job), &op);
         }
-        struct backup__request *request = &window[done % QUERIES_MAX];
-        int err = backup__finish(job, request);
+        struct kv_request *request = &window[done % QUERIES_MAX];
+        int err = kv_request_finish(request);
         if (err && err != -ESTALE) backup_fail(job, err, "cannot list the omitted volumes: %s", err_text(err));
         if (!err) report_snapshot(&s, &snapshots[done], request->reply.data);
     }

@@ -202,7 +202,7 @@ static void transmit(struct change *change, const struct kv_op *op)
     if (change->source) *(own->code == KV_LINK ? &own->ino : &own->ino2) = change->source->ino;
     list_remove(&change->link);
     list_push_back(&inode->pipeline->sent, &change->link);
-    backup__send(inode->pipeline->job, &change->call);
+    kv_call_patiently(inode->pipeline->job->kv, &change->call, inode->pipeline->job->timeout_ms);
     buf_free(&change->encoded);
 }
 

@@ -119,16 +119,6 @@ static uint64_t list_expirable(struct backup_job *job, bool keeps_day, struct bu
     return summary.totals.retained;
 }
 
-/* Until the mounts have released a deleted clone, a dry run counts its data as shared. */
-static void await_releases(struct backup_job *job)
-{
-    struct kv_reply reply;
-    for (unsigned ms = 0; ms < SETTLE_MS; ms += POLL_MS) {
-        if (backup__call(job, &(struct kv_op){.code = KV_RELEASE_ASK}, &reply) || !reply.off) return;
-        backup__run_for(job, POLL_MS * NS_PER_MS);
-    }
-}
-
 /* Runs a dry run of kv/proto/scan.h. *freed stays as it is after an error. */
 static int ask_freed(struct backup_job *job, struct kv_op op, uint64_t *freed)
 {
@@ -249,7 +239,7 @@ bool backup__preflight(struct backup_job *job, const struct backup_input *inputs
     p.plain = p.packed = demand.peak;
     if (job->err || ask_free_space(&p, dir) || check_volume(&p) || check_files(&p, demand.peak_files)) return true;
     if (p.plain > p.df.avail) {
-        await_releases(job);
+        kv_await_releases(backup__waiter(job), SETTLE_MS); /* The data of a deleted clone still counts as shared. */
         p.retained = ask_retained(job);
         if (job->restore.frees_space) ask_emptying(&p, dir);
         if (demand.marked && !job->files_only && !job->restore.before_replacing) backup__offer_parity(job);

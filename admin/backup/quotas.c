@@ -8,11 +8,9 @@
 #include "kv/proto/unscheduled.h"
 #include "kv/proto/volume_snapshots.h"
 
-static int ask(void *job, const struct kv_op *op, struct buf *data) { return backup__append_page(job, op, NULL, data); }
-
 void backup__quotas_list(struct backup_job *job, struct buf *entries)
 {
-    int err = kv_quota_list(ask, job, 0, entries);
+    int err = kv_quota_list(backup__waiter(job), 0, entries, NULL);
     if (err) backup_fail(job, err, "cannot read the quotas: %s", err_text(err));
 }
 
@@ -20,7 +18,7 @@ bool backup__quotas_apply(struct backup_job *job, uint64_t dir)
 {
     SCOPED_BUF entries = {0};
     struct kv_quota volume;
-    ask(job, &(struct kv_op){.code = KV_QUOTA_GET, .ino = dir, .flags = KV_QUOTA_SETTINGS}, &entries);
+    backup__ask(job, &(struct kv_op){.code = KV_QUOTA_GET, .ino = dir, .flags = KV_QUOTA_SETTINGS}, NULL, &entries);
     struct reader in = reader_of(buf_slice(&entries));
     bool exempt = kv_quota_next(&in, &volume) && volume.account.limit.given & FS_LIMIT_EXEMPT;
     return !exempt;
@@ -31,7 +29,7 @@ bool backup__quotas_unscheduled(struct backup_job *job, uint64_t volume, uint64_
 {
     const struct kv_op op = kv_op_unscheduled(volume, tag);
     SCOPED_BUF ids = {0};
-    int err = backup__predates(job, LEVEL_0_12) ? 0 : ask(job, &op, &ids);
+    int err = backup__predates(job, LEVEL_0_12) ? 0 : kv_ask(backup__waiter(job), &op, NULL, &ids);
     if (err && err != -EACCES && err != -ESTALE)
         backup_fail(job, err, "cannot read the options of a volume: %s", err_text(err));
     return kv_unscheduled_has(buf_slice(&ids), volume);
@@ -90,7 +88,7 @@ void backup__quotas_describe(struct backup_job *job, struct backup__member *memb
     if (member->path.n == 0 || is_volume) backup__member_remove_xattrs(member, is_setting);
     if ((!is_root && !is_volume) || backup__predates(job, LEVEL_0_7)) return;
     if (!is_root && describe_volume(job, member)) return;
-    int err = is_root ? kv_quota_list(ask, job, KV_QUOTA_SETTINGS, &entries) : ask(job, &get, &entries);
+    int err = is_root ? kv_quota_list(backup__waiter(job), KV_QUOTA_SETTINGS, &entries, NULL) : backup__ask(job, &get, NULL, &entries);
     if (err && err != -ENOENT) backup_fail(job, err, "cannot read the quotas: %s", err_text(err));
     for (struct reader in = reader_of(buf_slice(&entries)); kv_quota_next(&in, &entry);)
         if (!is_root || entry.account.id >= FS_DEFAULT_ACCOUNT)
@@ -163,7 +161,7 @@ static int restore_account(struct backup_job *job, const struct fs_account *want
     store_u64(id, wanted->id);
     const struct kv_op get = {.code = KV_QUOTA_GET, .flags = KV_QUOTA_SETTINGS, .data = slice_of(id, sizeof id)};
     const struct kv_op set = kv_op_quota_set(wanted->id, 0, wanted->limit);
-    int err = ask(job, &get, &found);
+    int err = kv_ask(backup__waiter(job), &get, NULL, &found);
     struct reader in = reader_of(buf_slice(&found));
     if (!err && kv_quota_next(&in, &present))
         err = kv_same_settings(&present.account.limit, &wanted->limit) ? 0 : -EEXIST;

@@ -111,7 +111,7 @@ static const struct backup__pick *next_pick(const struct backup__tree *tree, siz
 /* ---- one tree ---- */
 
 /* `pick` is NULL in a whole scan. */
-static void request_page(struct backup__scan *s, struct backup__request *request, const struct backup__pick *pick,
+static void request_page(struct backup__scan *s, struct kv_request *request, const struct backup__pick *pick,
                          struct slice cursor)
 {
     SCOPED_BUF path = backup__joined(buf_slice(s->path), pick ? buf_slice(&pick->path) : slice_str(""));
@@ -120,14 +120,14 @@ static void request_page(struct backup__scan *s, struct backup__request *request
     if (!pick) op.name = buf_slice(s->path); /* The reader of stopped nodes borrows it. */
     if (pick) op.len |= (pick->below ? 0 : KV_SCAN_ALONE) | (pick->path.n ? KV_SCAN_INNER : 0);
     if (s->narrows) op.len |= KV_SCAN_NARROWED;
-    backup__start(s->job, request, &op);
+    kv_request_start(request, backup__waiter(s->job), &op);
 }
 
 /* The next page is requested before this one is used. Small picks together count as one page. */
-static void take_page(struct backup__scan *s, struct backup__request *request)
+static void take_page(struct backup__scan *s, struct kv_request *request)
 {
     struct kv_scan_record record = {0};
-    int err = backup__finish(s->job, request);
+    int err = kv_request_finish(request);
     buf_clear(&s->page);
     if (!err) put_bytes(&s->page, request->reply.data);
     s->bytes += s->page.n;
@@ -218,9 +218,9 @@ bool backup__scan_next(struct backup__scan *s)
 
 void backup__scan_close(struct backup__scan *s)
 {
-    backup__finish(s->job, &s->request);
+    kv_request_finish(&s->request);
     for (size_t i = 0; s->ahead && i < PICKS_AHEAD; i++) {
-        backup__finish(s->job, &s->ahead[i]);
+        kv_request_finish(&s->ahead[i]);
         buf_free(&s->ahead[i].data);
     }
     free(s->ahead);

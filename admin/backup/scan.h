@@ -36,11 +36,11 @@ struct backup__scan {
     struct backup_job *job;
     struct backup__tree tree;
     struct buf *path;
-    struct backup__request request;
+    struct kv_request request;
     bool requested, narrows;
     struct buf page;
     struct reader unread;
-    struct backup__request *ahead;   /* the first pages of the next picks */
+    struct kv_request *ahead;   /* the first pages of the next picks */
     size_t asked, taken;             /* counts of those */
     size_t next_asked, next_taken;   /* positions in tree.picks */
     const struct backup__pick *pick; /* the one being read */

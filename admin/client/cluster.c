@@ -247,42 +247,15 @@ void cli_client_close(struct cli_client *c)
     io_loop_free(c->loop);
 }
 
-struct pending {
-    struct cli_client *client;
-    struct kv_reply *reply;
-    struct buf *data;
-    int status;
-    bool done;
-};
-
-static void answered(struct kv_call *call, const struct kv_reply *reply)
-{
-    struct pending *p = call->arg;
-    p->status = reply->status;
-    p->done = true;
-    if (p->reply) *p->reply = *reply;
-    if (p->data) buf_append(p->data, reply->data.p, reply->data.n);
-    io_loop_stop(p->client->loop);
-}
-
 void cli_print_refusal(const struct cli_client *c)
 {
     char text[KV_EXPLANATION_MAX];
     if (kv_client_explain(c->kv, text)[0]) fprintf(stderr, "quorumfs: %s\n", text);
 }
 
-int cli_call(struct cli_client *c, const struct kv_op *op, uint64_t timeout_ms, struct kv_reply *reply,
-             struct buf *data)
+static int explain_refusal(void *client, const struct kv_op *op, int status)
 {
-    struct pending p = {.client = c, .reply = reply, .data = data};
-    struct kv_call call = {.op = *op, .done = answered, .arg = &p};
-    kv_call_patiently(c->kv, &call, timeout_ms);
-    while (!p.done) io_loop_run(c->loop);
-    return cli_call_status(c, op, p.status);
-}
-
-int cli_call_status(const struct cli_client *c, const struct kv_op *op, int status)
-{
+    const struct cli_client *c = client;
     if (status == -ETIMEDOUT && kv_client_rejected(c->kv)) return kv_client_rejected(c->kv);
     if (status == -EROFS)
         fail(EXIT_FAILED,
@@ -293,6 +266,25 @@ int cli_call_status(const struct cli_client *c, const struct kv_op *op, int stat
         fail(EXIT_FAILED, "this identity is confined to the volume /%s, which must exist", cli_identity_volume());
     if (status == -ETIMEDOUT && (!c->polling || kv_client_refusal(c->kv)[0])) cli_print_refusal(c);
     return status;
+}
+
+static int run_until_done(struct kv_request *request)
+{
+    while (!request->done) io_loop_run(((struct cli_client *)request->waiter.arg)->loop);
+    return request->reply.status;
+}
+
+static void wake(void *client) { io_loop_stop(((struct cli_client *)client)->loop); }
+
+struct kv_waiter cli_waiter(struct cli_client *c, uint64_t timeout_ms)
+{
+    return (struct kv_waiter){c->kv, timeout_ms, c, .wait = run_until_done, .wake = wake, .explain = explain_refusal};
+}
+
+int cli_call(struct cli_client *c, const struct kv_op *op, uint64_t timeout_ms, struct kv_reply *reply,
+             struct buf *data)
+{
+    return kv_ask(cli_waiter(c, timeout_ms), op, reply, data);
 }
 
 bool status_value(struct slice text, const char *key, char *out, size_t size)

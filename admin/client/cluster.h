@@ -6,8 +6,8 @@
 
 #include "base/address.h"
 #include "io/io.h"
-#include "kv/kv.h"
 #include "kv/space/safety.h"
+#include "kv/waiter.h"
 #include "util/number.h"
 #include "util/pidfile.h"
 
@@ -72,12 +72,11 @@ struct cli_client {
 };
 void cli_client_open(struct cli_client *c, const struct cluster *cluster, const char *name);
 void cli_client_close(struct cli_client *c);
-/* Runs one operation to its end and returns its status (-ETIMEDOUT after timeout_ms). The reply's data is kept in *data
- * (may be NULL), the caller frees it. */
+/* It gives up with -ETIMEDOUT after `timeout_ms` without a transfer, and explains refusals on stderr. */
+struct kv_waiter cli_waiter(struct cli_client *c, uint64_t timeout_ms);
+/* Short for kv_ask() with that waiter. */
 int cli_call(struct cli_client *c, const struct kv_op *op, uint64_t timeout_ms, struct kv_reply *reply,
              struct buf *data);
-/* Does for a call of one's own what cli_call() does with its status: it explains a refusal, and returns the result. */
-int cli_call_status(const struct cli_client *c, const struct kv_op *op, int status);
 /* To stderr: why a node would not serve this client, if one has said so. cli_call() does it by itself. */
 void cli_print_refusal(const struct cli_client *c);
 

@@ -23,7 +23,6 @@ cluster_sources = files(
   'identities/token_text.c',
   'member_name.c',
   'quotas.c',
-  'requests.c',
   'reports/at_risk.c',
   'reports/catch_up.c',
   'reports/copies.c',

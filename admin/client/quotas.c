@@ -22,24 +22,8 @@ int quotas_set(struct cli_client *client, const struct kv_op *op, uint64_t timeo
     return err;
 }
 
-struct listing {
-    struct cli_client *client;
-    uint64_t timeout_ms, state;
-};
-
-static int fetch_page(void *ctx, const struct kv_op *op, struct buf *data)
-{
-    struct listing *listing = ctx;
-    struct kv_reply reply;
-    int err = cli_call(listing->client, op, listing->timeout_ms, &reply, data);
-    if (!err && op->off == 0) listing->state = reply.off;
-    return err;
-}
-
 int quotas_fetch(struct cli_client *client, uint64_t timeout_ms, struct buf *entries, uint64_t *state)
 {
-    struct listing listing = {.client = client, .timeout_ms = timeout_ms};
-    int err = kv_quota_list(fetch_page, &listing, 0, entries);
-    *state = listing.state;
-    return err;
+    *state = 0;
+    return kv_quota_list(cli_waiter(client, timeout_ms), 0, entries, state);
 }

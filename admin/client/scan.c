@@ -1,22 +1,7 @@
 /* scan.c - see scan.h. */
 #include "admin/client/scan.h"
 
-#include <unistd.h>
-
-enum { RELEASE_POLLS = 20, RELEASE_POLL_US = 25 * 1000, ATTEMPTS = 10 };
-
-/* Every mount holds a deleted file until it has reported that it does not use it, which an idle one does only rarely.
- * What they still hold after being asked is open. */
-static int await_releases(struct cli_client *client, uint64_t timeout_ms)
-{
-    for (unsigned i = 0; i < RELEASE_POLLS; i++) {
-        struct kv_reply reply;
-        int err = cli_call(client, &(struct kv_op){.code = KV_RELEASE_ASK}, timeout_ms, &reply, NULL);
-        if (err || !reply.off) return err;
-        usleep(RELEASE_POLL_US);
-    }
-    return 0;
-}
+enum { RELEASE_MS = 500, ATTEMPTS = 10 };
 
 static int read_pages(struct cli_client *client, struct kv_op op, uint64_t timeout_ms, struct buf *items)
 {
@@ -42,7 +27,8 @@ static const char *reason(int err)
 
 int scan_run(struct cli_client *client, struct kv_op op, uint64_t timeout_ms, const char *action, struct buf *items)
 {
-    int err = op.code == KV_SNAPSHOT_DRY_RUN || op.ino == FS_ROOT_INO ? await_releases(client, timeout_ms) : 0;
+    const bool counts_deleted = op.code == KV_SNAPSHOT_DRY_RUN || op.ino == FS_ROOT_INO;
+    int err = counts_deleted ? kv_await_releases(cli_waiter(client, timeout_ms), RELEASE_MS) : 0;
     if (!err) err = read_pages(client, op, timeout_ms, items);
     for (unsigned i = 1; err == QE_GONE && i < ATTEMPTS; i++) err = read_pages(client, op, timeout_ms, items);
     if (err == -ETIMEDOUT) return fail(EXIT_UNREACHABLE, NO_ANSWER_TEXT);

@@ -40,15 +40,10 @@ static int call(struct scope *s, struct kv_op op, struct kv_reply *reply, struct
     return cli_call(s->client, &op, s->timeout_ms, reply, data);
 }
 
-static int call_for_walk(void *scope, const struct kv_op *op, struct kv_reply *reply)
-{
-    return call(scope, *op, reply, NULL);
-}
-
 int scope_look_up(struct scope *s, const char *path, uint64_t *ino)
 {
     struct fs_attr at = {.ino = FS_ROOT_INO};
-    int err = kv_path_walk(call_for_walk, s, slice_str(path), KV_PATH_FIND, &at);
+    int err = kv_path_walk(cli_waiter(s->client, s->timeout_ms), slice_str(path), KV_PATH_FIND, &at);
     *ino = at.ino;
     return err;
 }

@@ -3,7 +3,6 @@
 
 #include <stdlib.h>
 
-#include "admin/client/requests.h"
 
 int volume_snapshots_decode(struct volume_snapshots *list)
 {
@@ -71,31 +70,31 @@ int volume_snapshots_fetch_volumes(struct cli_client *client, uint64_t timeout_m
     return err;
 }
 
-static int search_lists(struct cli_requests *lists, struct slice name, struct volume_snapshots *out)
+static int search_lists(struct kv_requests *lists, struct slice name, struct volume_snapshots *out)
 {
     int err = 0;
-    cli_requests_wait(lists);
-    for (struct cli_request *r = lists->all; r < lists->all + lists->n && !err && !out->all; r++) {
-        put_bytes(&out->reply, buf_slice(&r->data));
-        err = r->status < 0 ? r->status : volume_snapshots_decode(out);
+    kv_requests_wait(lists);
+    for (struct kv_request *r = lists->all; r < lists->all + lists->n && !err && !out->all; r++) {
+        put_bytes(&out->reply, r->reply.data);
+        err = r->reply.status < 0 ? r->reply.status : volume_snapshots_decode(out);
         if (err || !volume_snapshots_find(out, name)) volume_snapshots_free(out);
     }
-    cli_requests_clear(lists);
+    kv_requests_clear(lists);
     return err;
 }
 
 int volume_snapshots_search(struct cli_client *client, uint64_t timeout_ms, struct slice name,
                             struct volume_snapshots *out)
 {
-    struct cli_requests lists = {.client = client, .timeout_ms = timeout_ms};
+    struct kv_requests lists = {.waiter = cli_waiter(client, timeout_ms)};
     struct kv_volume_history history;
     struct buf histories = {0};
     int err = volume_snapshots_fetch_volumes(client, timeout_ms, &histories);
     *out = (struct volume_snapshots){0};
     for (struct reader in = reader_of(buf_slice(&histories));
          !err && !out->all && kv_volume_history_next(&in, &history);) {
-        cli_requests_add(&lists, &(struct kv_op){.code = KV_VSNAP_LIST, .ino = history.volume}, NULL);
-        if (lists.n == CLI_REQUESTS_MAX || !reader_left(&in)) err = search_lists(&lists, name, out);
+        kv_requests_add(&lists, &(struct kv_op){.code = KV_VSNAP_LIST, .ino = history.volume}, NULL);
+        if (lists.n == KV_REQUESTS_MAX || !reader_left(&in)) err = search_lists(&lists, name, out);
     }
     buf_free(&histories);
     return err;

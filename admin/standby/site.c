@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "admin/client/host/kept_pages.h"
 #include "base/format.h"
 
 #define TURN_NS        (100 * NS_PER_MS)
@@ -12,7 +11,7 @@
 
 static void stop_loop(struct timer *timer) { io_loop_stop(timer->arg); }
 
-static void wake(struct standby_site *handle) { io_loop_stop(container_of(handle, struct site, handle)->client.loop); }
+static void wake(void *handle) { io_loop_stop(container_of(handle, struct site, handle)->client.loop); }
 
 static void run_for(struct site *site, uint64_t ns)
 {
@@ -104,16 +103,6 @@ const struct kv_standby *standby_of_machine(const struct buf *standbys, const ui
     for (size_t i = 0; (standby = standby_at(standbys, i)); i++)
         if (memcmp(standby->machine, machine, IDENTITY_ID_BYTES) == 0) break;
     return standby;
-}
-
-static int ask(void *site, const struct kv_op *op, uint64_t *off, struct buf *data)
-{
-    return standby_ask(site, op, off, data);
-}
-
-bool site_warn_of_kept_pages(struct standby_site *site, const char *copy)
-{
-    return kept_pages_warn_with(ask, site, copy);
 }
 
 uint64_t site_age_s(int64_t time_ns)

@@ -23,8 +23,6 @@ void site_close(struct site *site);
 /* Prints an error that has no special meaning for `action`, which completes "cannot". Returns an exit code, and
  * accepts 0. */
 int site_failed(const struct site *site, int err, const char *action);
-/* Prints a warning for each of the site's files whose kept pages `copy` lacks, and returns whether there is one. */
-bool site_warn_of_kept_pages(struct standby_site *site, const char *copy);
 
 /* These two search the list of standby_site_status(), and return NULL if it has no such entry. */
 const struct kv_standby *standby_at(const struct buf *standbys, size_t position);

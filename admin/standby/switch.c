@@ -4,6 +4,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include "admin/client/host/kept_pages.h"
 #include "admin/client/identities/enroll.h"
 #include "admin/client/volumes.h"
 #include "admin/client/words.h"
@@ -79,7 +80,7 @@ static int stop_writes(struct own_site *own, const struct kv_op *op)
 {
     struct buf silent = {0};
     bool was_primary = own->status.state.role == KV_SITE_PRIMARY;
-    if (was_primary) site_warn_of_kept_pages(&own->site.handle, "the last snapshot");
+    if (was_primary) kept_pages_warn(standby_waiter(&own->site.handle), "the last snapshot");
     int err = standby_stop_writes(&own->site.handle, op, &silent);
     for (struct reader in = reader_of(buf_slice(&silent)); was_primary && reader_left(&in) && !in.bad;)
         notice("warning: the write-back mount %s has not responded, so its last changes may be missing",
@@ -101,7 +102,7 @@ int standby_run_demote(struct own_site *own, bool force)
                                  "--standby`, or add --force");
     int code = checks ? refuse_excluded_files(own) : EXIT_OK;
     if (!code && checks) code = refuse_running_services(own);
-    if (!code && checks && site_warn_of_kept_pages(&own->site.handle, "the cluster"))
+    if (!code && checks && kept_pages_warn(standby_waiter(&own->site.handle), "the cluster"))
         code = fail(EXIT_FAILED, "a demoted cluster could never store that data; add --force to give it up");
     if (!code) code = token_create(&own->cluster, &wish, ENROLL_TIMEOUT_MS, &token, &text);
     if (!code)

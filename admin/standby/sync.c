@@ -1,6 +1,7 @@
 /* sync.c - waits for the service, and verifies its result. See commands.h. */
 #include <time.h>
 
+#include "admin/client/host/kept_pages.h"
 #include "admin/client/words.h"
 #include "admin/standby/commands.h"
 #include "util/text.h"
@@ -99,7 +100,7 @@ static int await_and_print(struct pairing *pairing, struct standby_link *link)
 {
     int code = standby_await(pairing, link);
     if (!code) print_arrival(&link->of_standby.state.progress);
-    if (!code && !link->pushes) site_warn_of_kept_pages(link->source, "the copy");
+    if (!code && !link->pushes) kept_pages_warn(standby_waiter(link->source), "the copy");
     return code;
 }
 
@@ -159,7 +160,7 @@ static int await_all(struct own_site *own)
         if (!first) first = code;
         any = true;
     }
-    if (any && !first) site_warn_of_kept_pages(&own->site.handle, "the copy");
+    if (any && !first) kept_pages_warn(standby_waiter(&own->site.handle), "the copy");
     buf_free(&standbys);
     return any ? first
                : fail(EXIT_FAILED, "this cluster has no standby; set one up with `quorumfs token create --standby`");

@@ -5,7 +5,6 @@
 #include <unistd.h>
 
 #include "admin/client/admin.h"
-#include "admin/client/requests.h"
 #include "admin/client/scan.h"
 #include "admin/client/words.h"
 #include "cli/kv.h"
@@ -152,11 +151,11 @@ static int take_page(struct rewrite *r, struct slice page, struct buf *last)
 }
 
 /* The directory may have been removed since it was listed. */
-static int visit_directory(struct rewrite *r, const struct cli_request *first)
+static int visit_directory(struct rewrite *r, const struct kv_request *first)
 {
     struct buf page = {0}, last = {0};
-    struct kv_reply reply = {.off = first->off};
-    int err = first->status ? first->status : take_page(r, buf_slice(&first->data), &last);
+    struct kv_reply reply = {.off = first->reply.off};
+    int err = first->reply.status ? first->reply.status : take_page(r, first->reply.data, &last);
     while (!err && !reply.off) {
         const struct kv_op op = {
             .code = KV_READDIR, .ino = first->call.op.ino, .name = buf_slice(&last), .len = PAGE_BYTES};
@@ -173,16 +172,16 @@ static int visit_directory(struct rewrite *r, const struct cli_request *first)
 static int visit_directories(struct rewrite *r)
 {
     enum { FIRST_PAGE_BYTES = 16 * KIB };
-    struct cli_requests pages = {.client = &r->tree->client, .timeout_ms = r->tree->timeout_ms};
+    struct kv_requests pages = {.waiter = cli_waiter(&r->tree->client, r->tree->timeout_ms)};
     int err = 0;
-    while (r->directories.n && pages.n < CLI_REQUESTS_MAX) {
+    while (r->directories.n && pages.n < KV_REQUESTS_MAX) {
         r->directories.n -= sizeof(uint64_t);
         const uint64_t ino = load_u64(r->directories.p + r->directories.n);
-        cli_requests_add(&pages, &(struct kv_op){.code = KV_READDIR, .ino = ino, .len = FIRST_PAGE_BYTES}, NULL);
+        kv_requests_add(&pages, &(struct kv_op){.code = KV_READDIR, .ino = ino, .len = FIRST_PAGE_BYTES}, NULL);
     }
-    cli_requests_wait(&pages);
+    kv_requests_wait(&pages);
     for (unsigned i = 0; i < pages.n && !err; i++) err = visit_directory(r, &pages.all[i]);
-    cli_requests_clear(&pages);
+    kv_requests_clear(&pages);
     return err;
 }
 

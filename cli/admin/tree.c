@@ -11,13 +11,14 @@
 enum { FOUND_LINK = SCOPE_ELSEWHERE - 1 };
 
 /* As on a mount, the name .snapshots leads to the snapshots unless a real entry has it. */
-static int look_up(void *arg, const struct kv_op *op, struct kv_reply *reply)
+static int look_up(struct kv_request *request)
 {
-    struct cli_tree *tree = arg;
-    int err = cli_call(&tree->client, op, tree->timeout_ms, reply, NULL);
+    struct cli_tree *tree = request->waiter.arg;
+    const struct kv_op *op = &request->call.op;
+    int err = cli_call(&tree->client, op, tree->timeout_ms, &request->reply, NULL);
     if (err != -ENOENT || fs_tag_of(op->ino) || !slice_eq(op->name, slice_str(KV_SNAPSHOTS_NAME))) return err;
     return cli_call(&tree->client, &(struct kv_op){.code = KV_GETATTR, .ino = op->ino | FS_TAG_LIST}, tree->timeout_ms,
-                    reply, NULL);
+                    &request->reply, NULL);
 }
 
 /* A relative path in a mount starts at the current directory, as for du(1). */
@@ -39,7 +40,7 @@ static int find_start(struct cli_tree *tree, const char *path, struct fs_attr *a
     buf_append(&tree->start, path, alias);
     if (tree->path.n) put_u8(&tree->start, '/');
     put_bytes(&tree->start, buf_slice(&tree->path));
-    int err = volumes_walk_with(look_up, tree, buf_slice(&tree->start), KV_PATH_FIND, at);
+    int err = volumes_walk_with((struct kv_waiter){.arg = tree, .wait = look_up}, buf_slice(&tree->start), KV_PATH_FIND, at);
     if (err == -ETIMEDOUT) return fail(EXIT_UNREACHABLE, NO_ANSWER_TEXT);
     if (S_ISLNK(at->mode)) return FOUND_LINK;
     if (err) return fail(EXIT_FAILED, "cannot find %s in the cluster: %s", shown.text, err_text(err));

@@ -282,7 +282,7 @@ int catalog_create_in(struct cli_client *client, uint64_t timeout_ms, uint64_t v
     int err = volume ? volume_snapshots_take(client, timeout_ms, volume, slice_str(name), reply, &silent)
                      : take(client, timeout_ms, name, reply, &silent);
     if (!err) warn_of_silent_mounts(buf_slice(&silent));
-    if (!err) kept_pages_warn(client, timeout_ms, "the snapshot");
+    if (!err) kept_pages_warn(cli_waiter(client, timeout_ms), "the snapshot");
     return err;
 }
 

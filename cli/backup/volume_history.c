@@ -144,7 +144,7 @@ static int make_clone(struct command *c, const struct catalog *catalog)
     if (q->limits_given & KV_VOLUME_FILES) limit->files = q->limit.files;
     int code = make_parents(q);
     if (code) return code;
-    if (!q->from) kept_pages_warn(client, job->timeout_ms, "the clone");
+    if (!q->from) kept_pages_warn(cli_waiter(client, job->timeout_ms), "the clone");
     SCOPED_TEXT advice = clone_advice(q);
     job->advice = advice;
     if (backup_clone(job, &clone)) code = catalog_job_failed(job, client);

@@ -2,7 +2,6 @@
  * key, so a listing of any length needs no more memory than a page. */
 #include "cli/kv.h"
 #include "admin/client/host/mount_table.h"
-#include "admin/client/requests.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -36,21 +35,21 @@ static void print_key(const struct kv_args *a, struct slice key, const struct fs
 }
 
 /* Omits a key that has been deleted since it was listed. Returns 0 or an exit code. */
-static int print_fetch(const struct kv_args *a, const struct cli_request *f, uint64_t *total)
+static int print_fetch(const struct kv_args *a, const struct kv_request *f, uint64_t *total)
 {
     const struct slice key = kv_shown_key(a, f->call.op.name);
-    if (f->status >= 0) print_key(a, key, &f->attr, buf_slice(&f->data), (*total)++);
-    if (f->status >= 0 || f->status == -ENOENT || f->status == -ENOTDIR || f->status == -EISDIR) return 0;
-    return kv_explain(key, f->status, false);
+    if (f->reply.status >= 0) print_key(a, key, &f->reply.attr, f->reply.data, (*total)++);
+    if (f->reply.status >= 0 || f->reply.status == -ENOENT || f->reply.status == -ENOTDIR || f->reply.status == -EISDIR) return 0;
+    return kv_explain(key, f->reply.status, false);
 }
 
 /* All replies come first, because a request would time out while a slow reader blocks the output. */
-static int print_fetched(struct cli_requests *fetches, const struct kv_args *a, uint64_t *total)
+static int print_fetched(struct kv_requests *fetches, const struct kv_args *a, uint64_t *total)
 {
     int code = 0;
-    cli_requests_wait(fetches);
+    kv_requests_wait(fetches);
     for (unsigned i = 0; i < fetches->n && !code; i++) code = print_fetch(a, &fetches->all[i], total);
-    cli_requests_clear(fetches);
+    kv_requests_clear(fetches);
     return code;
 }
 
@@ -60,7 +59,7 @@ static int print_page(struct cli_client *c, const struct kv_args *a, struct slic
     struct reader r = reader_of(page);
     struct slice key;
     struct fs_attr attr;
-    struct cli_requests fetches = {.client = c, .timeout_ms = a->timeout_ms};
+    struct kv_requests fetches = {.waiter = cli_waiter(c, a->timeout_ms)};
     uint64_t bytes = 0; /* of the values in flight */
     int code = 0;
     while (!code && kv_dirent_next(&r, &key, &attr)) {
@@ -68,10 +67,10 @@ static int print_page(struct cli_client *c, const struct kv_args *a, struct slic
         buf_append(from, key.p, key.n);
         if (!attr.mode) continue;       /* no key, but the place to go on from */
         put_u8(from, 0);
-        if (a->values) cli_requests_add(&fetches, &(struct kv_op){.code = KV_GET, .name = key}, NULL);
+        if (a->values) kv_requests_add(&fetches, &(struct kv_op){.code = KV_GET, .name = key}, NULL);
         else print_key(a, kv_shown_key(a, key), &attr, (struct slice){0}, (*total)++);
         bytes += attr.size;
-        if (fetches.n < CLI_REQUESTS_MAX && bytes < FETCH_BYTES) continue;
+        if (fetches.n < KV_REQUESTS_MAX && bytes < FETCH_BYTES) continue;
         code = print_fetched(&fetches, a, total);
         bytes = 0;
     }

@@ -43,7 +43,7 @@ bool kv_path_normalize(const char *path, struct buf *out)
     return true;
 }
 
-int kv_path_walk(kv_path_call_fn *call, void *ctx, struct slice path, enum kv_path_mode mode, struct fs_attr *at)
+int kv_path_walk(struct kv_waiter waiter, struct slice path, enum kv_path_mode mode, struct fs_attr *at)
 {
     while (path.n) {
         struct kv_reply reply;
@@ -52,9 +52,9 @@ int kv_path_walk(kv_path_call_fn *call, void *ctx, struct slice path, enum kv_pa
         const struct kv_op lookup = {.code = KV_LOOKUP, .ino = at->ino, .name = name};
         const struct kv_op create = {
             .code = KV_MKNOD, .ino = at->ino, .name = name, .mode = PARENT_MODE, .uid = at->uid, .gid = at->gid};
-        int err = call(ctx, &lookup, &reply);
-        if (err == -ENOENT && mode == KV_PATH_CREATE) err = call(ctx, &create, &reply);
-        if (err == -EEXIST) err = call(ctx, &lookup, &reply);
+        int err = kv_ask(waiter, &lookup, &reply, NULL);
+        if (err == -ENOENT && mode == KV_PATH_CREATE) err = kv_ask(waiter, &create, &reply, NULL);
+        if (err == -EEXIST) err = kv_ask(waiter, &lookup, &reply, NULL);
         if (err < 0) return err;
         *at = reply.attr;
     }

@@ -1,6 +1,7 @@
 /* kept.c - see kept.h. */
 #include "kv/proto/kept.h"
 
+#include "base/scoped.h"
 #include "base/codec.h"
 #include "base/format.h"
 
@@ -16,16 +17,17 @@ static void code_file(struct codec c, struct kv_kept_file *file)
 void kv_kept_file_encode(const struct kv_kept_file *file, struct buf *out) { ENCODE(code_file, file, out); }
 bool kv_kept_file_next(struct reader *in, struct kv_kept_file *out) { return DECODE_NEXT(code_file, out, in); }
 
-int kv_kept_list(kv_kept_ask_fn *ask, void *ctx, struct slice path, struct buf *out)
+int kv_kept_list(struct kv_waiter waiter, struct slice path, struct buf *out)
 {
-    struct buf prefix = {0};
-    uint64_t next = 0;
+    SCOPED_BUF prefix = {0};
+    struct kv_reply page = {0};
     int err;
     put_bytes(&prefix, path);
     if (path.n) put_u8(&prefix, '/');
-    do err = ask(ctx, &(struct kv_op){.code = KV_KEPT_LIST, .ino = next, .name = buf_slice(&prefix)}, &next, out);
-    while (!err && next);
-    buf_free(&prefix);
+    do {
+        const struct kv_op op = {.code = KV_KEPT_LIST, .ino = page.off, .name = buf_slice(&prefix)};
+        err = kv_ask(waiter, &op, &page, out);
+    } while (!err && page.off);
     return err == -EOPNOTSUPP ? 0 : err;
 }
 

@@ -8,7 +8,7 @@
 #ifndef QFS_KV_PROTO_KEPT_H
 #define QFS_KV_PROTO_KEPT_H
 
-#include "kv/kv.h"
+#include "kv/waiter.h"
 
 /* The flags of a mark. A session that has no mark gets neither of the first two. */
 enum {
@@ -41,10 +41,8 @@ struct kv_kept_file {
 void kv_kept_file_encode(const struct kv_kept_file *file, struct buf *out);
 bool kv_kept_file_next(struct reader *in, struct kv_kept_file *out);
 
-/* Runs a query, stores the OFF of its reply and appends its DATA. Returns its status. */
-typedef int kv_kept_ask_fn(void *ctx, const struct kv_op *op, uint64_t *off, struct buf *data);
 /* Appends the marked files at or below a normalized path. */
-int kv_kept_list(kv_kept_ask_fn *ask, void *ctx, struct slice path, struct buf *out);
+int kv_kept_list(struct kv_waiter waiter, struct slice path, struct buf *out);
 /* Passes a printable sentence about each of the first files of such a list, which says that `copy` lacks their pages.
  */
 void kv_kept_explain(struct slice list, const char *copy, void (*emit)(void *ctx, const char *text), void *ctx);

@@ -3,7 +3,7 @@
 #define QFS_KV_PROTO_QUOTA_H
 
 #include "fs/accounts/account.h"
-#include "kv/kv.h"
+#include "kv/waiter.h"
 
 /* The accounts in one QUOTA_GET: a user, a group, and the supplementary groups that Linux allows. */
 #define KV_QUOTA_GET_MAX 65538U
@@ -32,9 +32,8 @@ void kv_quota_encode(const struct kv_quota *entry, struct buf *out);
 /* Returns false at the end of the input, or with in->bad set if it is malformed. */
 bool kv_quota_next(struct reader *in, struct kv_quota *out);
 
-/* Appends all pages of QUOTA_LIST to `entries`. `call` runs an operation and appends the reply's data. */
-typedef int kv_quota_call_fn(void *ctx, const struct kv_op *op, struct buf *data);
-int kv_quota_list(kv_quota_call_fn *call, void *ctx, uint32_t flags, struct buf *entries);
+/* Appends all pages of QUOTA_LIST to `entries`. Unless `state` is NULL, it gets the OFF of the first reply. */
+int kv_quota_list(struct kv_waiter waiter, uint32_t flags, struct buf *entries, uint64_t *state);
 
 /* Returns the operation that calls fs_account_set(). */
 struct kv_op kv_op_quota_set(uint64_t id, uint32_t unset, struct fs_limits limit);

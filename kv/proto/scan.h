@@ -9,6 +9,7 @@
 #define QFS_KV_PROTO_SCAN_H
 
 #include "fs/accounts/du.h"
+#include "kv/waiter.h"
 
 enum {
     KV_DU_BY_USER = 1,
@@ -21,5 +22,9 @@ enum {
 void kv_scan_item_encode(const struct fs_du_item *item, struct buf *out);
 /* Returns false at the end, or after setting in->bad. */
 bool kv_scan_item_next(struct reader *in, struct fs_du_item *out);
+
+/* Asks the mounts to release deleted files, which an idle one does only rarely, and which a scan counts until then.
+ * What they still hold after `patience_ms` is open. Returns 0 or an error. */
+int kv_await_releases(struct kv_waiter waiter, unsigned patience_ms);
 
 #endif

@@ -415,11 +415,10 @@ static void test_others_get_the_error_of_the_current_shortage(void **state)
     end(0);
 }
 
-static int ask(void *unused, const struct kv_op *op, uint64_t *off, struct buf *data)
+static int ask(struct kv_request *request)
 {
-    int status = call(KV, *op);
-    *off = reply_of(KV)->off;
-    put_bytes(data, reply_of(KV)->data);
+    int status = call(KV, request->call.op);
+    request->reply = *reply_of(KV);
     return status;
 }
 
@@ -428,7 +427,7 @@ static unsigned count_listed(const char *path)
     struct kv_kept_file file;
     struct buf list = {0};
     unsigned count = 0;
-    assert_int_equal(kv_kept_list(ask, NULL, slice_str(path), &list), 0);
+    assert_int_equal(kv_kept_list((struct kv_waiter){.wait = ask}, slice_str(path), &list), 0);
     for (struct reader in = reader_of(buf_slice(&list)); kv_kept_file_next(&in, &file);) count++;
     buf_free(&list);
     return count;

@@ -21,7 +21,7 @@ struct object {
 };
 
 struct query {
-    struct backup__request request;
+    struct kv_request request;
     struct object *object; /* NULL if the slot is free */
     struct buf entries, accounts;
 };
@@ -147,7 +147,7 @@ static bool is_stranger(const struct search *s, uint64_t id)
 static void finish_question(struct search *s, struct query *q)
 {
     if (!q->object) return;
-    const int err = backup__finish(s->job, &q->request);
+    const int err = kv_request_finish(&q->request);
     SCOPED_BUF path = backup__joined(buf_slice(&s->from), buf_slice(&q->object->path));
     if (err < 0)
         backup_fail(s->job, err, "cannot check the permissions of '/%.400s': %s", backup__text(&path), err_text(err));
@@ -197,7 +197,7 @@ static bool ask_questions(struct search *s, struct object *object, const struct 
         list_entries(s, object, &q->entries);
         buf_clear(&q->accounts);
         put_bytes(&q->accounts, buf_slice(&accounts));
-        backup__start(s->job, &q->request,
+        kv_request_start(&q->request, backup__waiter(s->job),
                       &(struct kv_op){.code = KV_WITHDRAWN,
                                       .ino = object->attr.ino | s->tag,
                                       .ino2 = FS_ROOT_INO,
@@ -212,7 +212,7 @@ static void finish_lookup(struct search *s, struct query *q)
 {
     if (!q->object) return;
     const struct fs_attr *old = &q->object->attr, *now = &q->request.reply.attr;
-    const bool exists = backup__finish(s->job, &q->request) == 0;
+    const bool exists = kv_request_finish(&q->request) == 0;
     const bool is_unchanged = exists && now->ino == old->ino && now->ctime == old->ctime;
     if (!is_unchanged) ask_questions(s, q->object, exists ? now : NULL);
     release(q->object);
@@ -225,7 +225,7 @@ static void examine(struct search *s, struct object *object)
     finish_lookup(s, q);
     if (s->job->err) return;
     q->object = hold(object);
-    backup__start(s->job, &q->request,
+    kv_request_start(&q->request, backup__waiter(s->job),
                   &(struct kv_op){.code = KV_LOOKUP, .ino = object->above->attr.ino, .name = name_of(object)});
 }
 

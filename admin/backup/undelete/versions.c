@@ -54,14 +54,14 @@ bool backup_has_moved(struct backup_job *job, const struct fs_snapshot *snapshot
 bool backup_any_linked(struct backup_job *job, struct slice inodes)
 {
     enum { QUERIES_MAX = 16 };
-    struct backup__request window[QUERIES_MAX] = {0};
+    struct kv_request window[QUERIES_MAX] = {0};
     bool any = false;
     for (struct reader in = reader_of(inodes); reader_left(&in) && !any;) {
         size_t count = 0;
         for (; count < QUERIES_MAX && reader_left(&in); count++)
-            backup__start(job, &window[count], &(struct kv_op){.code = KV_GETATTR, .ino = get_u64(&in)});
+            kv_request_start(&window[count], backup__waiter(job), &(struct kv_op){.code = KV_GETATTR, .ino = get_u64(&in)});
         for (size_t i = 0; i < count; i++) {
-            const int err = backup__finish(job, &window[i]);
+            const int err = kv_request_finish(&window[i]);
             any |= err ? err != -ENOENT : !S_ISDIR(window[i].reply.attr.mode) && window[i].reply.attr.nlink > 1;
         }
     }

@@ -27,26 +27,12 @@ enum { LIST_MS = 20000, PROBE_S = 5, WRITE_BACK_S = 20, RETRY_MS = 2000 };
 
 /* ---- warnings ---- */
 
-struct asker {
-    struct cli_client *client;
-    uint64_t timeout_ms;
-};
-
-static int ask_client(void *asker, const struct kv_op *op, uint64_t *off, struct buf *data)
-{
-    const struct asker *a = asker;
-    struct kv_reply reply = {0};
-    int err = cli_call(a->client, op, a->timeout_ms, &reply, data);
-    *off = reply.off;
-    return err;
-}
-
 static void print_warning(void *unused, const char *text) { fprintf(stderr, "quorumfs: warning: %s\n", text); }
 
-bool kept_pages_warn_with(kv_kept_ask_fn *ask, void *ctx, const char *copy)
+bool kept_pages_warn(struct kv_waiter waiter, const char *copy)
 {
     struct buf list = {0};
-    int err = kv_kept_list(ask, ctx, slice_str(""), &list);
+    int err = kv_kept_list(waiter, slice_str(""), &list);
     if (err)
         fprintf(stderr, "quorumfs: warning: cannot check whether %s lacks data that a mount keeps: %s\n", copy,
                 err_text(err));
@@ -54,11 +40,6 @@ bool kept_pages_warn_with(kv_kept_ask_fn *ask, void *ctx, const char *copy)
     bool found = list.n > 0;
     buf_free(&list);
     return found;
-}
-
-void kept_pages_warn(struct cli_client *client, uint64_t timeout_ms, const char *copy)
-{
-    kept_pages_warn_with(ask_client, &(struct asker){client, timeout_ms}, copy);
 }
 
 /* ---- the machines of members ---- */
@@ -109,7 +90,7 @@ char *kept_pages_objection(const struct cluster *cluster, const struct cluster_f
     if (objection) return objection;
     cli_client_open(&client, cluster, "member");
     kept_pages_write_back(&client, cluster, LIST_MS);
-    int err = kv_kept_list(ask_client, &(struct asker){&client, LIST_MS}, slice_str(""), &list);
+    int err = kv_kept_list(cli_waiter(&client, LIST_MS), slice_str(""), &list);
     cli_client_close(&client);
     if (err) objection = str_printf("the leader has not said whether mounts keep refused data: %s", err_text(err));
     for (struct reader in = reader_of(buf_slice(&list)); !objection && kv_kept_file_next(&in, &file);)

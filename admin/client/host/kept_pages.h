@@ -6,8 +6,7 @@
 #include "kv/proto/kept.h"
 
 /* Prints a warning for each file whose kept pages `copy` lacks, and returns whether there is one. */
-bool kept_pages_warn_with(kv_kept_ask_fn *ask, void *ctx, const char *copy);
-void kept_pages_warn(struct cli_client *client, uint64_t timeout_ms, const char *copy);
+bool kept_pages_warn(struct kv_waiter waiter, const char *copy);
 
 /* Returns why the machines of these members must not stop, for the caller to free, or NULL. It needs a leader. */
 char *kept_pages_objection(const struct cluster *cluster, const struct cluster_facts *f, const uint64_t *ids,

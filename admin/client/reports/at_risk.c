@@ -14,13 +14,6 @@
 
 /* ---- the source of a command ---- */
 
-static int call_cluster(void *client, struct kv_op op, struct buf *data)
-{
-    struct at_risk_client *c = client;
-    struct kv_reply reply;
-    return cli_call(&c->client, &op, c->timeout_ms, &reply, data);
-}
-
 static int call_node(void *client, struct kv_admin_call *call, struct buf *text)
 {
     struct at_risk_client *c = client;
@@ -32,8 +25,9 @@ static int call_node(void *client, struct kv_admin_call *call, struct buf *text)
 
 void at_risk_open(struct at_risk_client *c, const struct cluster *cluster, uint64_t timeout_ms)
 {
-    *c = (struct at_risk_client){.source = {call_cluster, call_node, c}, .timeout_ms = timeout_ms};
+    *c = (struct at_risk_client){.source = {.admin = call_node, .arg = c}};
     cli_client_open(&c->client, cluster, "at-risk");
+    c->source.cluster = cli_waiter(&c->client, timeout_ms);
 }
 
 void at_risk_close(struct at_risk_client *c) { cli_client_close(&c->client); }
@@ -121,7 +115,7 @@ static int ask_pages(const struct at_risk_source *source, struct kv_op op, struc
     do {
         op.name = buf_slice(&position);
         struct buf page = {0};
-        err = source->call(source->arg, op, &page);
+        err = kv_ask(source->cluster, &op, NULL, &page);
         struct reader in = reader_of(buf_slice(&page));
         buf_clear(&position);
         put_bytes(&position, get_slice16(&in));

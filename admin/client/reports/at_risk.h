@@ -9,9 +9,9 @@ struct at_risk {
     struct buf records; /* see kv_at_risk_next() */
 };
 
-/* Carries the requests of a search, and waits for each reply. Both functions return 0 or a negative error. */
+/* Carries the requests of a search, and waits for each reply. `admin` returns 0 or a negative error. */
 struct at_risk_source {
-    int (*call)(void *arg, struct kv_op op, struct buf *reply);
+    struct kv_waiter cluster;
     int (*admin)(void *arg, struct kv_admin_call *call, struct buf *text); /* It sets the deadline and the callback. */
     void *arg;
 };
@@ -20,7 +20,6 @@ struct at_risk_source {
 struct at_risk_client {
     struct at_risk_source source;
     struct cli_client client;
-    uint64_t timeout_ms;
     unsigned pages; /* of trials */
 };
 

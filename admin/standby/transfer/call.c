@@ -6,64 +6,29 @@
 
 #include "base/format.h"
 
-static void set_done(struct standby_call *call)
+static void send_request(struct kv_request *request) { kv_call(request->waiter.client, &request->call); }
+
+static int await_reply(struct kv_request *request)
 {
-    call->done = true;
-    if (call->site->wake) call->site->wake(call->site);
+    struct standby_site *site = request->waiter.arg;
+    const int err = request->done ? 0 : site->wait(site, &request->done);
+    return err || request->reply.status > 0 ? err : request->reply.status;
 }
 
-static void on_reply(struct kv_call *kv_call, const struct kv_reply *reply)
+struct kv_waiter standby_waiter(struct standby_site *site)
 {
-    struct standby_call *call = kv_call->arg;
-    call->status = reply->status < 0 ? reply->status : 0;
-    call->off = reply->off;
-    put_bytes(&call->data, reply->data);
-    set_done(call);
-}
-
-void standby__start(struct standby_call *call, struct standby_site *site, const struct kv_op *op)
-{
-    standby__call_free(call);
-    call->site = site;
-    call->call = (struct kv_call){.op = *op, .done = on_reply, .arg = call};
-    kv_call(site->client, &call->call);
-}
-
-int standby__finish(struct standby_call *call)
-{
-    int err = call->done ? 0 : call->site->wait(call->site, &call->done);
-    return err ? err : call->status;
-}
-
-void standby__call_free(struct standby_call *call)
-{
-    if (call->site && !call->done) kv_cancel(call->site->client, &call->call);
-    buf_free(&call->data);
-    *call = (struct standby_call){0};
+    return (struct kv_waiter){site->client, .arg = site, .wait = await_reply, .wake = site->wake, .send = send_request};
 }
 
 int standby_ask(struct standby_site *site, const struct kv_op *op, uint64_t *off, struct buf *data)
 {
-    struct standby_call call = {0};
-    standby__start(&call, site, op);
-    int err = standby__finish(&call);
-    if (!err && off) *off = call.off;
-    if (!err && data) put_bytes(data, buf_slice(&call.data));
-    standby__call_free(&call);
+    struct kv_reply reply;
+    const int err = kv_ask(standby_waiter(site), op, &reply, data);
+    if (!err && off) *off = reply.off;
     return err;
 }
 
-static void on_timer(struct timer *timer) { set_done(timer->arg); }
-
-int standby_sleep(struct standby_site *site, uint64_t ns)
-{
-    struct standby_call sleep = {.site = site};
-    struct timer timer = {.fire = on_timer, .arg = &sleep};
-    clock_arm(site->clock, &timer, clock_now(site->clock) + ns);
-    int err = standby__finish(&sleep);
-    clock_disarm(site->clock, &timer);
-    return err;
-}
+int standby_sleep(struct standby_site *site, uint64_t ns) { return kv_sleep(standby_waiter(site), ns); }
 
 /* ---- the link ---- */
 
@@ -182,18 +147,18 @@ static void request_page(struct standby_pages *pages)
     put_bytes(&bounds, pages->others);
     const struct kv_op op = {
         .code = KV_DELTA, .off = pages->from, .off2 = pages->to, .mode = pages->mode, .data = buf_slice(&bounds)};
-    standby__start(&pages->next, pages->site, &op);
+    kv_request_start(&pages->next, standby_waiter(pages->site), &op);
     buf_free(&bounds);
 }
 
 int standby__one_page(struct standby_pages *pages)
 {
-    if (!pages->next.site) request_page(pages);
-    int err = standby__finish(&pages->next);
+    if (!pages->next.waiter.client) request_page(pages);
+    int err = kv_request_finish(&pages->next);
     buf_clear(&pages->page);
     put_bytes(&pages->page, buf_slice(&pages->next.data));
-    pages->data_bytes = pages->next.off;
-    standby__call_free(&pages->next);
+    pages->data_bytes = pages->next.reply.off;
+    kv_request_free(&pages->next);
     if (err) return err;
     pages->contents = reader_of(buf_slice(&pages->page));
     const struct fs_position end = fs_position_decode(&pages->contents);
@@ -221,6 +186,6 @@ int standby__next_record(struct standby_pages *pages, struct fs_record *out)
 
 void standby__pages_free(struct standby_pages *pages)
 {
-    standby__call_free(&pages->next);
+    kv_request_free(&pages->next);
     buf_free(&pages->page);
 }

@@ -1,23 +1,8 @@
-/* call.h - operations that run while their caller does something else. */
+/* call.h - the errors, the pace and the pages of a transfer. */
 #ifndef QFS_STANDBY_CALL_H
 #define QFS_STANDBY_CALL_H
 
 #include "admin/standby/transfer/standby.h"
-
-/* It starts as a zeroed struct, must keep its address, and can be used repeatedly. */
-struct standby_call {
-    struct kv_call call;
-    struct standby_site *site;
-    bool done;
-    int status;
-    uint64_t off;
-    struct buf data;
-};
-
-void standby__start(struct standby_call *call, struct standby_site *site, const struct kv_op *op);
-/* Waits for the reply, and returns its status. */
-int standby__finish(struct standby_call *call);
-void standby__call_free(struct standby_call *call);
 
 /* Both return `err`. The first failure of a function sets link->error. */
 __attribute__((format(printf, 3, 4))) int standby__fail(struct standby_link *link, int err, const char *format, ...);
@@ -47,7 +32,7 @@ struct standby_pages {
     struct reader contents;
     uint64_t data_bytes;
     struct buf page;
-    struct standby_call next;
+    struct kv_request next;
 };
 
 /* Both return 1, 0 at the end, or an error. A record is valid until the next call. */

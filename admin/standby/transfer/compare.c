@@ -17,7 +17,7 @@ struct merge {
 
 /* ---- data ---- */
 
-static void start_hashing(struct standby_call *call, struct standby_site *site, uint64_t tree,
+static void start_hashing(struct kv_request *call, struct standby_site *site, uint64_t tree,
                           const struct kv_file_range *ranges, size_t count)
 {
     struct buf encoded = {0};
@@ -27,37 +27,37 @@ static void start_hashing(struct standby_call *call, struct standby_site *site, 
         op.len += ranges[i].len;
     }
     op.data = buf_slice(&encoded);
-    standby__start(call, site, &op);
+    kv_request_start(call, standby_waiter(site), &op);
     buf_free(&encoded);
 }
 
-/* Unreadable data is a result here, which stays in call->status. */
-static int finish_hashing(struct standby_link *link, struct standby_call *call, size_t count)
+/* Unreadable data is a result here, which stays in call->reply.status. */
+static int finish_hashing(struct standby_link *link, struct kv_request *call, size_t count)
 {
-    int err = standby__finish(call);
+    int err = kv_request_finish(call);
     if (!err && call->data.n != count * KV_HASH_BYTES) err = QE_FRAME;
-    return err == -EIO ? 0 : standby__site_failed(link, call->site, err);
+    return err == -EIO ? 0 : standby__site_failed(link, call->waiter.arg, err);
 }
 
 /* Returns 1 without a result if one of several ranges is unreadable. */
 static int compare_hashes(const struct standby_comparison *c, const struct kv_file_range *ranges, size_t count)
 {
-    struct standby_call wanted = {0}, present = {0};
+    struct kv_request wanted = {0}, present = {0};
     start_hashing(&wanted, c->link->source, c->of_source, ranges, count);
     start_hashing(&present, c->link->standby, c->of_standby, ranges, count);
     int result = finish_hashing(c->link, &wanted, count);
     if (!result) result = finish_hashing(c->link, &present, count);
-    bool readable = !wanted.status && !present.status;
+    bool readable = !wanted.reply.status && !present.reply.status;
     if (!result && !readable && count > 1) result = 1;
     for (size_t i = 0; !result && i < count; i++) {
         size_t at = i * KV_HASH_BYTES;
         if (readable && memcmp(wanted.data.p + at, present.data.p + at, KV_HASH_BYTES) == 0) continue;
         const struct fs_record data = {
             .kind = FS_RECORD_DATA, .ino = ranges[i].ino, .off = ranges[i].off, .len = ranges[i].len};
-        result = c->differs(c->ctx, &data, wanted.status == -EIO);
+        result = c->differs(c->ctx, &data, wanted.reply.status == -EIO);
     }
-    standby__call_free(&wanted);
-    standby__call_free(&present);
+    kv_request_free(&wanted);
+    kv_request_free(&present);
     return result;
 }
 

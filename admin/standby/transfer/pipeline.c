@@ -19,7 +19,7 @@ struct batch {
     struct buf records, ranges;
     uint64_t count, data_bytes, shared_bytes, skipped;
     struct fs_position cursor;
-    struct standby_call read, import;
+    struct kv_request read, import;
 };
 
 struct standby_pipeline {
@@ -40,8 +40,8 @@ static void clear(struct batch *batch)
 {
     buf_free(&batch->records);
     buf_free(&batch->ranges);
-    standby__call_free(&batch->read);
-    standby__call_free(&batch->import);
+    kv_request_free(&batch->read);
+    kv_request_free(&batch->import);
     *batch = (struct batch){0};
 }
 
@@ -198,7 +198,7 @@ static int start_import(struct standby_pipeline *p)
 {
     struct batch *batch = batch_at(p, p->reading);
     struct buf cursor = {0};
-    int err = batch->data_bytes ? standby__finish(&batch->read) : 0;
+    int err = batch->data_bytes ? kv_request_finish(&batch->read) : 0;
     if (err == -EIO) err = read_one_by_one(p, batch);
     if (!err && batch->data_bytes) err = take_segments(p->link, batch);
     if (err) return standby__site_failed(p->link, p->link->source, err);
@@ -210,8 +210,8 @@ static int start_import(struct standby_pipeline *p)
                              .name2 = buf_slice(&batch->records),
                              .data = buf_slice(&batch->read.data)};
     p->state->step = kv_standby_next_step(&op);
-    standby__start(&batch->import, p->link->standby, &op);
-    standby__call_free(&batch->read);
+    kv_request_start(&batch->import, standby_waiter(p->link->standby), &op);
+    kv_request_free(&batch->read);
     buf_free(&cursor);
     p->reading++;
     return 0;
@@ -222,7 +222,7 @@ static int finish_import(struct standby_pipeline *p)
     struct batch *batch = batch_at(p, p->importing);
     struct kv_standby_progress *progress = &p->state->progress;
     check(p->importing < p->reading);
-    int err = standby__finish(&batch->import);
+    int err = kv_request_finish(&batch->import);
     if (err == -ENOTEMPTY)
         return standby__fail(
             p->link, err,
@@ -286,7 +286,7 @@ static int send_batch(struct standby_pipeline *p)
     }
     if (err) return err;
     const struct kv_op op = read_op(p->state->progress.target.id, &batch->ranges, batch->data_bytes, STANDBY_SEGMENTS);
-    if (batch->data_bytes) standby__start(&batch->read, link->source, &op);
+    if (batch->data_bytes) kv_request_start(&batch->read, standby_waiter(link->source), &op);
     link->fetched_bytes += batch->data_bytes;
     batch->cursor = p->state->cursor;
     p->filling++;

@@ -6,11 +6,9 @@
 #include "admin/standby/transfer/call.h"
 #include "kv/proto/volume_snapshots.h"
 
-static int ask(void *site, const struct kv_op *op, struct buf *data) { return standby_ask(site, op, NULL, data); }
-
 static int fetch(struct standby_link *link, struct standby_site *site, struct buf *entries)
 {
-    return standby__site_failed(link, site, kv_quota_list(ask, site, KV_QUOTA_SETTINGS, entries));
+    return standby__site_failed(link, site, kv_quota_list(standby_waiter(site), KV_QUOTA_SETTINGS, entries, NULL));
 }
 
 /* After the last account, the result has the highest id. */
@@ -60,8 +58,8 @@ static int copy_options(struct standby_link *link)
 {
     const struct kv_op list = kv_op_unscheduled(0, 0);
     struct buf of_source = {0}, of_standby = {0};
-    int err = standby__site_failed(link, link->source, ask(link->source, &list, &of_source));
-    if (!err) err = standby__site_failed(link, link->standby, ask(link->standby, &list, &of_standby));
+    int err = standby__site_failed(link, link->source, standby_ask(link->source, &list, NULL, &of_source));
+    if (!err) err = standby__site_failed(link, link->standby, standby_ask(link->standby, &list, NULL, &of_standby));
     if (!err) err = import_options(link, buf_slice(&of_source), buf_slice(&of_standby), true);
     if (!err) err = import_options(link, buf_slice(&of_standby), buf_slice(&of_source), false);
     buf_free(&of_source);
@@ -77,7 +75,7 @@ static int fetch_schedules(struct standby_site *site, struct omap *schedules)
     struct kv_volume_history history;
     int err;
     for (bool more = true; more; buf_clear(&page)) {
-        err = ask(site, &op, &page);
+        err = standby_ask(site, &op, NULL, &page);
         more = false;
         for (struct reader in = reader_of(buf_slice(&page));
              !err && kv_volume_history_next(&in, &history) && history.volume > op.ino; more = true) {

@@ -6,6 +6,7 @@
 #define QFS_STANDBY_H
 
 #include "kv/proto/standby.h"
+#include "kv/waiter.h"
 
 /* One of the two clusters. Each has an event loop of its own, because each needs its own TLS identity. */
 struct standby_site {
@@ -14,7 +15,7 @@ struct standby_site {
     struct clock *clock;
     /* Runs the loop until *done is set. An error ends the function that waits. */
     int (*wait)(struct standby_site *site, const bool *done);
-    void (*wake)(struct standby_site *site); /* called from the loop when a flag has been set; may be NULL */
+    void (*wake)(void *site); /* called from the loop when a flag has been set; may be NULL */
     void *arg;
 };
 
@@ -72,6 +73,7 @@ int standby_verify(struct standby_link *link, standby_difference_fn *report, voi
 
 /* ---- one cluster ---- */
 
+struct kv_waiter standby_waiter(struct standby_site *site);
 /* Runs one operation. `off` and `data` receive those fields of the reply, and each may be NULL. */
 int standby_ask(struct standby_site *site, const struct kv_op *op, uint64_t *off, struct buf *data);
 int standby_sleep(struct standby_site *site, uint64_t ns);

@@ -132,11 +132,6 @@ static int transfer(struct standby_link *link)
     return err;
 }
 
-static int ask_source(void *link, const struct kv_op *op, uint64_t *off, struct buf *data)
-{
-    return standby_ask(((struct standby_link *)link)->source, op, off, data);
-}
-
 static void log_warning(void *link, const char *text)
 {
     trace_warn(((struct standby_link *)link)->trace, "standby: %s", text);
@@ -145,7 +140,7 @@ static void log_warning(void *link, const char *text)
 static int warn_of_kept_pages(struct standby_link *link)
 {
     struct buf list = {0};
-    int err = kv_kept_list(ask_source, link, slice_str(""), &list);
+    int err = kv_kept_list(standby_waiter(link->source), slice_str(""), &list);
     kv_kept_explain(buf_slice(&list), "the next copy", log_warning, link);
     buf_free(&list);
     return err ? standby__site_failed(link, link->source, err) : 0;

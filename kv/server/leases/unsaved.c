@@ -40,23 +40,19 @@ void kv__unsaved_list(const struct kv__query *q, struct kv__result *res)
 
 /* ---- kept pages ---- */
 
-static int ask_self(void *server, const struct kv_op *op, uint64_t *off, struct buf *data)
-{
-    const struct kv_server *s = server;
-    struct kv__result res = {0};
-    kv__kept_query(s->store, 0, op, &res);
-    *off = res.reply.off;
-    put_bytes(data, res.reply.data);
-    kv__result_free(&res);
-    return 0;
-}
-
 static void log_warning(void *server, const char *text) { trace_warn(((struct kv_server *)server)->trace, "%s", text); }
 
 void kv__unsaved_warn(struct kv_server *s, const char *copy)
 {
     struct buf list = {0};
-    kv_kept_list(ask_self, s, slice_str(""), &list);
+    struct kv_op op = {.code = KV_KEPT_LIST};
+    do {
+        struct kv__result res = {0};
+        kv__kept_query(s->store, 0, &op, &res);
+        put_bytes(&list, res.reply.data);
+        op.ino = res.reply.off;
+        kv__result_free(&res);
+    } while (op.ino);
     kv_kept_explain(buf_slice(&list), copy, log_warning, s);
     buf_free(&list);
 }

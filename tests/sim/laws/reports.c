@@ -40,7 +40,12 @@ static int call_node(void *laws, struct kv_admin_call *call, struct buf *text)
     return a.err;
 }
 
-static int call_cluster(void *laws, struct kv_op op, struct buf *reply) { return laws_ask(laws, op, reply); }
+static int call_cluster(struct kv_request *request)
+{
+    const int err = laws_ask(request->waiter.arg, request->call.op, &request->data);
+    request->reply.data = buf_slice(&request->data);
+    return err;
+}
 
 /* Time passes during a request, and each survey replaces the facts. */
 static struct cluster_facts take_facts(struct laws *w)
@@ -186,7 +191,7 @@ static struct omap *names_in_status(const struct cluster_facts *f)
 /* The lists are taken first, because a failed read would add to them. */
 unsigned laws_check_scrub_list(struct laws *w)
 {
-    const struct at_risk_source source = {call_cluster, call_node, w};
+    const struct at_risk_source source = {{.arg = w, .wait = call_cluster}, call_node, w};
     struct at_risk list = {0};
     struct buf ranges = {0};
     int err = 0;
@@ -215,7 +220,7 @@ unsigned laws_check_scrub_list(struct laws *w)
 
 unsigned laws_check_removal_list(struct laws *w, struct laws_machine *m)
 {
-    const struct at_risk_source source = {call_cluster, call_node, w};
+    const struct at_risk_source source = {{.arg = w, .wait = call_cluster}, call_node, w};
     struct cluster_facts facts = take_facts(w);
     struct at_risk list = {0};
     uint64_t bytes = 0;
