@@ -1,4 +1,5 @@
-/* address.h - takes network addresses apart. An address is HOST:PORT, [IPV6]:PORT or unix:PATH. No name is resolved. */
+/* address.h (public) - takes network addresses apart. An address is HOST:PORT, [IPV6]:PORT or unix:PATH. No name is
+ * resolved. */
 #ifndef QFS_BASE_ADDRESS_H
 #define QFS_BASE_ADDRESS_H
 

@@ -1,4 +1,4 @@
-/* affix.h - tests text for a prefix or a suffix. */
+/* affix.h (public) - tests text for a prefix or a suffix. */
 #ifndef QFS_BASE_AFFIX_H
 #define QFS_BASE_AFFIX_H
 

@@ -1,4 +1,5 @@
-/* authority.h - join tokens, and the interface through which a node uses the cluster's certificate authority (CA).
+/* authority.h (public) - join tokens, and the interface through which a node uses the cluster's certificate authority
+ * (CA).
  *
  * A token is a grant and a secret. The secret is a keyed hash of the grant, so every node that holds the CA key can
  * check a token, and no secret is stored in the replicated map. */

@@ -1,4 +1,4 @@
-/* backoff.h - avoids something that has failed, for a time that doubles while it keeps failing. */
+/* backoff.h (public) - avoids something that has failed, for a time that doubles while it keeps failing. */
 #ifndef QFS_BACKOFF_H
 #define QFS_BACKOFF_H
 

@@ -1,4 +1,4 @@
-/* base64.h - the standard encoding of RFC 4648, with padding. */
+/* base64.h (public) - the standard encoding of RFC 4648, with padding. */
 #ifndef QFS_BASE_BASE64_H
 #define QFS_BASE_BASE64_H
 

@@ -1,4 +1,5 @@
-/* calendar.h - the UTC calendar for pure code, which cannot call gmtime(3) because that may read time zone files. */
+/* calendar.h (public) - the UTC calendar for pure code, which cannot call gmtime(3) because that may read time zone
+ * files. */
 #ifndef QFS_BASE_CALENDAR_H
 #define QFS_BASE_CALENDAR_H
 

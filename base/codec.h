@@ -1,4 +1,4 @@
-/* codec.h - one function describes a layout of bytes, and serves both to write and to read it.
+/* codec.h (public) - one function describes a layout of bytes, and serves both to write and to read it.
  *
  * Such a function takes a codec and a pointer to a value, and passes each field to a code_*() macro. It must not change
  * the value unless the codec reads. Reading has the sticky error of cursor.h. The macros evaluate their arguments more

@@ -1,4 +1,4 @@
-/* contention.h - decides when a mount asks again for an inode lease or a lock delegation that it has lost.
+/* contention.h (public) - decides when a mount asks again for an inode lease or a lock delegation that it has lost.
  *
  * After a recall or a denial, the mount *pauses* for as long as that loss has cost, which lets the other client finish.
  * The pause doubles while losses follow each other closely, because the other client is then busy too. If the lease

@@ -1,4 +1,4 @@
-/* disk_advice.h - what the note about a disk advises, so that no reader depends on its wording. */
+/* disk_advice.h (public) - what the note about a disk advises, so that no reader depends on its wording. */
 #ifndef QFS_BASE_DISK_ADVICE_H
 #define QFS_BASE_DISK_ADVICE_H
 

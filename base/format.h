@@ -1,4 +1,4 @@
-/* format.h - builds text with printf formats, and takes slices of it apart. */
+/* format.h (public) - builds text with printf formats, and takes slices of it apart. */
 #ifndef QFS_BASE_FORMAT_H
 #define QFS_BASE_FORMAT_H
 

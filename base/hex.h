@@ -1,4 +1,4 @@
-/* hex.h - bytes as pairs of hexadecimal digits. */
+/* hex.h (public) - bytes as pairs of hexadecimal digits. */
 #ifndef QFS_BASE_HEX_H
 #define QFS_BASE_HEX_H
 

@@ -1,4 +1,5 @@
-/* json_reader.h - reads JSON without building a tree or allocating memory. Numbers stay text, and so keep their digits.
+/* json_reader.h (public) - reads JSON without building a tree or allocating memory. Numbers stay text, and so keep
+ * their digits.
  *
  * The caller asks for the type that it expects. As in Go, `null` stands for the empty value of any type. After the
  * first error, `bad` stays set and every call returns an empty value, so the caller checks once, with

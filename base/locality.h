@@ -1,4 +1,5 @@
-/* locality.h - how a program asks a mount which members keep a part of a file, and announces where its reading ends.
+/* locality.h (public) - how a program asks a mount which members keep a part of a file, and announces where its reading
+ * ends.
  *
  * The question is a read of the extended attribute that locality_name() gives. The mount passes it to the leader as an
  * ordinary GETXATTR, so a node that does not know the question replies that the attribute is absent. The reply is only

@@ -1,4 +1,4 @@
-/* omap_count.h - estimates how many rows a part of a map has, without visiting them. */
+/* omap_count.h (public) - estimates how many rows a part of a map has, without visiting them. */
 #ifndef QFS_OMAP_COUNT_H
 #define QFS_OMAP_COUNT_H
 

@@ -1,4 +1,4 @@
-/* scoped.h - local variables that free themselves at the end of their scope.
+/* scoped.h (public) - local variables that free themselves at the end of their scope.
  *
  *     SCOPED_BUF path = {0}, reply = {0};
  *     SCOPED_TEXT name = str_printf("%u", id);

@@ -1,4 +1,5 @@
-/* utf8.h - UTF-8 for the pure folders. Replicas must agree on what is valid, so this cannot come from a library. */
+/* utf8.h (public) - UTF-8 for the pure folders. Replicas must agree on what is valid, so this cannot come from a
+ * library. */
 #ifndef QFS_BASE_UTF8_H
 #define QFS_BASE_UTF8_H
 

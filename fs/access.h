@@ -1,4 +1,4 @@
-/* access.h - the access check of acl(5), for the few decisions that the kernel cannot make. */
+/* access.h (public) - the access check of acl(5), for the few decisions that the kernel cannot make. */
 #ifndef QFS_FS_ACCESS_H
 #define QFS_FS_ACCESS_H
 

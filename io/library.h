@@ -1,4 +1,4 @@
-/* library.h - loads a shared library on first use.
+/* library.h (public) - loads a shared library on first use.
  *
  * The dynamic linker loads every linked library, with its dependencies, before each command starts. A large library
  * that few commands use is therefore loaded through this interface instead. debian/control must name its package. */

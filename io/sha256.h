@@ -1,4 +1,4 @@
-/* sha256.h - the hash by which two clusters compare their files. */
+/* sha256.h (public) - the hash by which two clusters compare their files. */
 #ifndef QFS_IO_SHA256_H
 #define QFS_IO_SHA256_H
 

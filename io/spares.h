@@ -1,6 +1,6 @@
-/* spares.h - forked processes that io_spawn() takes in place of an exec of /proc/self/exe, which would load and
- * relocate the libraries again. A spare waits for its arguments, environment and standard streams, and then calls the
- * program's main function anew. One that is not taken ends with its parent. */
+/* spares.h (public) - forked processes that io_spawn() takes in place of an exec of /proc/self/exe, which would load
+ * and relocate the libraries again. A spare waits for its arguments, environment and standard streams, and then calls
+ * the program's main function anew. One that is not taken ends with its parent. */
 #ifndef QFS_IO_SPARES_H
 #define QFS_IO_SPARES_H
 

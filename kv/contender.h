@@ -1,6 +1,6 @@
-/* contender.h - decides when one machine runs the service of a volume (laws 14 and 15). It is pure: the caller says
- * what the machine is doing, and gets what it should do. daemon/service/contend.c carries that out, and so does the
- * simulator.
+/* contender.h (public) - decides when one machine runs the service of a volume (laws 14 and 15). It is pure: the caller
+ * says what the machine is doing, and gets what it should do. daemon/service/contend.c carries that out, and so does
+ * the simulator.
  *
  *     wait -> mount -> claim -> run -> stop or kill -> unmount -> pause -> wait
  *

@@ -1,5 +1,5 @@
-/* enroll.h - how machines get their identities: join tokens, joining, renewing a certificate, and revoking a machine.
- * Each is one request and one reply on a connection of its own. */
+/* enroll.h (public) - how machines get their identities: join tokens, joining, renewing a certificate, and revoking a
+ * machine. Each is one request and one reply on a connection of its own. */
 #ifndef QFS_KV_ENROLL_H
 #define QFS_KV_ENROLL_H
 

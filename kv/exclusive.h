@@ -1,4 +1,4 @@
-/* exclusive.h - the lock that makes a session the only writer of a volume (law 13).
+/* exclusive.h (public) - the lock that makes a session the only writer of a volume (law 13).
  *
  * It is an ordinary lock on the volume's root inode, which no program can take, because the kernel keeps the locks on
  * directories to itself. A mount with -o exclusive takes it, and so does a command that replaces or removes the volume

@@ -1,4 +1,4 @@
-/* handover.h - lets a new mount process end or continue the session of the previous one. */
+/* handover.h (public) - lets a new mount process end or continue the session of the previous one. */
 #ifndef QFS_KV_HANDOVER_H
 #define QFS_KV_HANDOVER_H
 

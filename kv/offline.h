@@ -1,4 +1,4 @@
-/* offline.h - reads the tree of a node that is not running. kv/proto/recovery.h builds that state. */
+/* offline.h (public) - reads the tree of a node that is not running. kv/proto/recovery.h builds that state. */
 #ifndef QFS_KV_OFFLINE_H
 #define QFS_KV_OFFLINE_H
 

@@ -1,4 +1,4 @@
-/* path.h - splits, normalizes and looks up the paths of a cluster, for clients. */
+/* path.h (public) - splits, normalizes and looks up the paths of a cluster, for clients. */
 #ifndef QFS_KV_PATH_H
 #define QFS_KV_PATH_H
 

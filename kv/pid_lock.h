@@ -1,4 +1,4 @@
-/* pid_lock.h - the lock that keeps other sessions from destroying the pid file of a live process.
+/* pid_lock.h (public) - the lock that keeps other sessions from destroying the pid file of a live process.
  *
  * It is an ordinary exclusive flock on the file's inode number with KV_PID_LOCK added. It therefore has a table of its
  * own, and never meets the locks that programs take on the file. That table is never delegated, because the store has

@@ -1,5 +1,5 @@
-/* promise.h - renews the leader's promise not to evict a mount (kv_locks_safe_ns) while the mount's own polls wait
- * behind large writes on a slow link. A second connection then polls in the name of the same session. */
+/* promise.h (public) - renews the leader's promise not to evict a mount (kv_locks_safe_ns) while the mount's own polls
+ * wait behind large writes on a slow link. A second connection then polls in the name of the same session. */
 #ifndef QFS_KV_PROMISE_H
 #define QFS_KV_PROMISE_H
 

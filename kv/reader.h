@@ -1,4 +1,4 @@
-/* reader.h - says where the reads of a client go. */
+/* reader.h (public) - says where the reads of a client go. */
 #ifndef QFS_KV_READER_H
 #define QFS_KV_READER_H
 

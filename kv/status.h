@@ -1,4 +1,5 @@
-/* status.h - the status of a node. It travels as lines of "KEY VALUE", and readers parse it once into struct status.
+/* status.h (public) - the status of a node. It travels as lines of "KEY VALUE", and readers parse it once into struct
+ * status.
  *
  * Any field can be missing, because the node may not have replied or may run another release. A missing text is NULL,
  * and a missing number is not `known`. */

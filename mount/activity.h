@@ -1,4 +1,4 @@
-/* activity.h - counts the requests of each process and file, for `quorumfs top MOUNTPOINT`.
+/* activity.h (public) - counts the requests of each process and file, for `quorumfs top MOUNTPOINT`.
  *
  * Counting starts with the first read of MOUNT_ACTIVITY_XATTR and stops soon after the last, so a mount that nobody
  * watches pays nothing. A read returns the last complete interval of one second. Root and the mount's owner see all

@@ -1,5 +1,5 @@
-/* exclusive.h - a mount with -o exclusive keeps the lock of its volume, or ends. kv/exclusive.h explains the rule. The
- * process takes the lock before it mounts, and names the volume in the ledger. */
+/* exclusive.h (public) - a mount with -o exclusive keeps the lock of its volume, or ends. kv/exclusive.h explains the
+ * rule. The process takes the lock before it mounts, and names the volume in the ledger. */
 #ifndef QFS_MOUNT_EXCLUSIVE_H
 #define QFS_MOUNT_EXCLUSIVE_H
 

@@ -1,5 +1,5 @@
-/* lock_lease.h - the ioctls by which `quorumfs lock` learns how long its flock(2) lock is safe. Both take a descriptor
- * that holds the lock, store a uint64_t, and fail with EIO once the lock is lost. */
+/* lock_lease.h (public) - the ioctls by which `quorumfs lock` learns how long its flock(2) lock is safe. Both take a
+ * descriptor that holds the lock, store a uint64_t, and fail with EIO once the lock is lost. */
 #ifndef QFS_MOUNT_LOCK_LEASE_H
 #define QFS_MOUNT_LOCK_LEASE_H
 

@@ -1,4 +1,4 @@
-/* proc_status.h - reads /proc/PID/status, for the mount and its command line. caller/ implements it, and
+/* proc_status.h (public) - reads /proc/PID/status, for the mount and its command line. caller/ implements it, and
  * caller/thread.h has the mount's other questions about threads. */
 #ifndef QFS_MOUNT_PROC_STATUS_H
 #define QFS_MOUNT_PROC_STATUS_H

@@ -1,4 +1,4 @@
-/* restart.h - lets another process take over a mount, after a crash or for an upgrade.
+/* restart.h (public) - lets another process take over a mount, after a crash or for an upgrade.
  *
  * The ledger is a memory file that outlives the mount process. It has three parts: the header below, a table of what is
  * open, locked or damaged (ledger.h), and in an upgrade the saved state (restart/saved.c). The first two are current

@@ -1,5 +1,5 @@
-/* slow_links.h - a tiny filesystem in which every name is a symbolic link, whose target is decided when a program
- * follows it. It lets a server hand out a path before it knows where that path may lead. */
+/* slow_links.h (public) - a tiny filesystem in which every name is a symbolic link, whose target is decided when a
+ * program follows it. It lets a server hand out a path before it knows where that path may lead. */
 #ifndef QFS_MOUNT_SLOW_LINKS_H
 #define QFS_MOUNT_SLOW_LINKS_H
 

@@ -1,5 +1,5 @@
-/* settings.h - the options of jobs that mr.h does not have. The structures of mr.h have a fixed layout, while this
- * header is not installed and may change in any release. */
+/* settings.h (public) - the options of jobs that mr.h does not have. The structures of mr.h have a fixed layout, while
+ * this header is not installed and may change in any release. */
 #ifndef QFS_MR_SETTINGS_H
 #define QFS_MR_SETTINGS_H
 

@@ -1,4 +1,4 @@
-/* text.h - text decoding, shared by MapReduce and the command line. Applications do not use this header. */
+/* text.h (public) - text decoding, shared by MapReduce and the command line. Applications do not use this header. */
 #ifndef QFS_MR_TEXT_H
 #define QFS_MR_TEXT_H
 

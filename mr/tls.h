@@ -1,5 +1,5 @@
-/* tls.h - connects MapReduce to a cluster's list of revoked certificates. mr/ has no client for a cluster, so the
- * program supplies one. */
+/* tls.h (public) - connects MapReduce to a cluster's list of revoked certificates. mr/ has no client for a cluster, so
+ * the program supplies one. */
 #ifndef QFS_MR_TLS_H
 #define QFS_MR_TLS_H
 

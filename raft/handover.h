@@ -1,4 +1,4 @@
-/* handover.h - the state of a transfer of the leadership (raft/node/node_handover.c). */
+/* handover.h (public) - the state of a transfer of the leadership (raft/node/node_handover.c). */
 #ifndef QFS_RAFT_HANDOVER_H
 #define QFS_RAFT_HANDOVER_H
 

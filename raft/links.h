@@ -1,4 +1,4 @@
-/* links.h - a node's link table, for the layer above. */
+/* links.h (public) - a node's link table, for the layer above. */
 #ifndef QFS_RAFT_LINKS_H
 #define QFS_RAFT_LINKS_H
 

@@ -1,4 +1,4 @@
-/* reread.h - connects the layer above to the reading that precedes a drop (raft/data/reading.h). */
+/* reread.h (public) - connects the layer above to the reading that precedes a drop (raft/data/reading.h). */
 #ifndef QFS_RAFT_REREAD_H
 #define QFS_RAFT_REREAD_H
 

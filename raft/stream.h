@@ -1,4 +1,4 @@
-/* stream.h - lets the layer above end the batching of small entries (raft/node/thrift.h). */
+/* stream.h (public) - lets the layer above end the batching of small entries (raft/node/thrift.h). */
 #ifndef QFS_RAFT_STREAM_H
 #define QFS_RAFT_STREAM_H
 

@@ -1,4 +1,4 @@
-/* stripe.h - the columns of one live range in a coded band (band.h). All functions are pure.
+/* stripe.h (public) - the columns of one live range in a coded band (band.h). All functions are pure.
  *
  * Data column j is the j-th of K equal parts of the range, at its ordinary address. Columns from K on are parity, each
  * in a plane of its own (raft/log/planes.h). Every column is cut into *cells*, and the n-th cells form a *row*:

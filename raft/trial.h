@@ -1,4 +1,4 @@
-/* trial.h - finds the file data that cannot be read without a certain member, by reading it.
+/* trial.h (public) - finds the file data that cannot be read without a certain member, by reading it.
  *
  * The rows of the bands cannot tell, because a member with one bad sector counts as lacking its whole band. A *trial*
  * therefore reads, as a client would, every band that the other running members are not known to have whole.

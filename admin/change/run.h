@@ -1,4 +1,5 @@
-/* run.h - the command line's driver for change.h: the one loop that polls the cluster, sends requests and prints. */
+/* run.h (public) - the command line's driver for change.h: the one loop that polls the cluster, sends requests and
+ * prints. */
 #ifndef QFS_CHANGE_RUN_H
 #define QFS_CHANGE_RUN_H
 

@@ -1,4 +1,4 @@
-/* account.h - the use and the limits of volumes, users and groups, which are all called accounts.
+/* account.h (public) - the use and the limits of volumes, users and groups, which are all called accounts.
  *
  * An inode is charged to its volume, its owner and its group. A volume counts blocks and inodes (volume.h). Users and
  * groups also count extended attributes as bytes, and each further name as a file, because those take memory. From

@@ -1,4 +1,4 @@
-/* adoption.h - makes a directory that has files a volume, in bounded steps. From LEVEL_0_15.
+/* adoption.h (public) - makes a directory that has files a volume, in bounded steps. From LEVEL_0_15.
  *
  * An adoption walks the tree twice. The first walk only looks for an obstacle, and ends the adoption if it finds one.
  * The second writes the volume into each inode, and changes nothing else there. Meanwhile the volume is unfinished, and

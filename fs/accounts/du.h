@@ -1,4 +1,4 @@
-/* du.h - adds up the space of a tree as du(1) does, in bounded steps.
+/* du.h (public) - adds up the space of a tree as du(1) does, in bounded steps.
  *
  * Space is allocated blocks, so holes do not count. A file with several names counts once, under the first of them in a
  * depth-first walk in byte order. A scan of the current root also reports the data that has no name. */

@@ -1,4 +1,4 @@
-/* marks.h - the extended attributes with which `undelete` marks a directory that it has not finished.
+/* marks.h (public) - the extended attributes with which `undelete` marks a directory that it has not finished.
  *
  * Quotas do not count a mark of up to FS_NAME_MAX bytes, so an owner can get back a tree that fills the limit. */
 #ifndef QFS_FS_MARKS_H

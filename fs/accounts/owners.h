@@ -1,4 +1,4 @@
-/* owners.h - finds out whose files take the most memory in the map, in bounded steps.
+/* owners.h (public) - finds out whose files take the most memory in the map, in bounded steps.
  *
  * The map may change between the steps, so that the survey retains no old pages. Its result is an estimate. */
 #ifndef QFS_FS_OWNERS_H

@@ -1,4 +1,5 @@
-/* volume_settings.h - all limits, options and the schedule of a volume, which outlast it while a snapshot has it.
+/* volume_settings.h (public) - all limits, options and the schedule of a volume, which outlast it while a snapshot has
+ * it.
  *
  * Snapshots do not record the settings, so a rollback leaves them alone. From LEVEL_0_13, the deletion of a volume
  * stores them as a saved row (fs/snapshots/history.h) for the key of its record. No view shows that row, and it is

@@ -1,4 +1,5 @@
-/* abandoned.h - counts the space that returns when some sessions end: that of the removed files which only they keep.
+/* abandoned.h (public) - counts the space that returns when some sessions end: that of the removed files which only
+ * they keep.
  *
  * It counts stored bytes that no other file shares, and reservations. The count runs in steps and then follows the
  * changes, so its cost does not grow with the number of files. It is an estimate, and is not replicated. */

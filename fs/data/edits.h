@@ -1,4 +1,4 @@
-/* edits.h - remembers which bytes the latest changes of file contents have replaced.
+/* edits.h (public) - remembers which bytes the latest changes of file contents have replaced.
  *
  * A mount that keeps pages without a mark (mount/cache/kept.h) asks for this, so that it undoes no later write. The
  * record is not part of the replicated state. Each edit names the versions before and after it, so a gap is always

@@ -1,4 +1,4 @@
-/* padding.h - merges extents across tiny holes, by storing the holes as zeros. fs/data/defrag.c implements it.
+/* padding.h (public) - merges extents across tiny holes, by storing the holes as zeros. fs/data/defrag.c implements it.
  *
  * Programs such as `rsync -S` seek over a few zeros at a time, and each hole costs an extent. A hole is tiny if it
  * contains no aligned block. SEEK_HOLE does not report it, and a local filesystem would allocate it too. Space

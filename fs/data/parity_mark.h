@@ -1,4 +1,4 @@
-/* parity_mark.h - which file data belongs to parity volumes. From LEVEL_0_13.
+/* parity_mark.h (public) - which file data belongs to parity volumes. From LEVEL_0_13.
  *
  * A mixed band (raft/band.h) gives the weaker code only to ranges that have a *parity mark*. Two rules keep all other
  * data whole:

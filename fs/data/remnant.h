@@ -1,4 +1,4 @@
-/* remnant.h - the unused parts of coded ranges, and how their space is reclaimed. From LEVEL_0_11.
+/* remnant.h (public) - the unused parts of coded ranges, and how their space is reclaimed. From LEVEL_0_11.
  *
  * Parity covers a live range of a striped band as a whole. Bytes that lose their last reference stay live as a
  * *remnant* until the rest of their range has lost its references too.

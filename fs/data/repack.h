@@ -1,4 +1,5 @@
-/* repack.h - finds the data that should be packed, packed again or made plain. fs/data/defrag.c implements it. */
+/* repack.h (public) - finds the data that should be packed, packed again or made plain. fs/data/defrag.c implements
+ * it. */
 #ifndef QFS_FS_REPACK_H
 #define QFS_FS_REPACK_H
 

@@ -1,4 +1,4 @@
-/* entry.h - the files of a volume as entries: their stamps (stamp.h) and labels. entry_name.h has their names.
+/* entry.h (public) - the files of a volume as entries: their stamps (stamp.h) and labels. entry_name.h has their names.
  *
  * `root` is the key of the volume's root, and a *path* is the whole key of a file, as fs_walk() takes it. */
 #ifndef QFS_FS_ENTRY_H

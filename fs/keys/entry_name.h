@@ -1,4 +1,4 @@
-/* entry_name.h - the names of *entries*, which are the keys of one volume as the HTTP API shows them.
+/* entry_name.h (public) - the names of *entries*, which are the keys of one volume as the HTTP API shows them.
  *
  * The path of an entry's file is normally its key. There are two exceptions, because a key may also be the prefix of
  * other keys, and may end with a slash: while `a` is a directory, the key `a` is the file `a/.quorumfs-value`, and the

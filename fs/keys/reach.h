@@ -1,4 +1,4 @@
-/* reach.h - finds the inodes on which a listing of keys depends. */
+/* reach.h (public) - finds the inodes on which a listing of keys depends. */
 #ifndef QFS_FS_REACH_H
 #define QFS_FS_REACH_H
 

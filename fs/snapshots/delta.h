@@ -1,4 +1,4 @@
-/* delta.h - the difference between two trees, as records that turn one into the other. From LEVEL_0_6.
+/* delta.h (public) - the difference between two trees, as records that turn one into the other. From LEVEL_0_6.
  *
  * Records name inodes by number and contain no paths, so a rename is two entries whatever lies below it. They have one
  * total order, and a delta can continue at any position. A tree is inconsistent until all records have been applied. */

@@ -1,4 +1,5 @@
-/* dry_run.h - finds out how much data the deletion of some snapshots would free, by deleting them in a copy of the map.
+/* dry_run.h (public) - finds out how much data the deletion of some snapshots would free, by deleting them in a copy of
+ * the map.
  *
  * The copy shares its pages with the original until either changes. Unlike the estimate of fs/snapshots/yield.h, the
  * result is exact for any set of snapshots. It excludes what earlier deletions are about to free anyway. */

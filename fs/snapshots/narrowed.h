@@ -1,4 +1,5 @@
-/* narrowed.h - permissions that grant only what those of several inodes all grant. See fs_narrow() in withdrawn.h. */
+/* narrowed.h (public) - permissions that grant only what those of several inodes all grant. See fs_narrow() in
+ * withdrawn.h. */
 #ifndef QFS_FS_NARROWED_H
 #define QFS_FS_NARROWED_H
 

@@ -1,4 +1,4 @@
-/* of_volume.h - snapshots of one volume. From LEVEL_0_13.
+/* of_volume.h (public) - snapshots of one volume. From LEVEL_0_13.
  *
  * Such a snapshot omits everything but its volume (omitted.h), and its view has the volume at its present path. It
  * shares the ids, the tags and the saved rows with the snapshots of the cluster. Its record is in a row of another

@@ -1,4 +1,4 @@
-/* omitted.h - volumes that scheduled snapshots omit. From LEVEL_0_12.
+/* omitted.h (public) - volumes that scheduled snapshots omit. From LEVEL_0_12.
  *
  * A snapshot lists the volumes that it omits when it is taken, so a later change of the option affects no snapshot. Its
  * view shows those volumes as empty, and their rows are saved for the newest snapshot that does show them. For example,

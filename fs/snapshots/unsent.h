@@ -1,4 +1,4 @@
-/* unsent.h - volumes whose files standbys do not get. From LEVEL_0_15.
+/* unsent.h (public) - volumes whose files standbys do not get. From LEVEL_0_15.
  *
  * A delta names no file of such a volume, and each site keeps what it has written there itself. Each snapshot of the
  * cluster lists the volumes that had the option, and the views of a delta show them as empty. Setting the option

@@ -1,4 +1,4 @@
-/* withdrawn.h - keeps a snapshot from granting a permission that has been withdrawn since.
+/* withdrawn.h (public) - keeps a snapshot from granting a permission that has been withdrawn since.
  *
  * A user who closes a file with chmod can neither see nor delete the scheduled snapshots that have it. Besides the
  * permissions of its moment, which the kernel checks, an inode of a snapshot therefore needs the present ones of:

@@ -1,4 +1,4 @@
-/* store.h - further disks of a node, behind struct store_door (base/doors.h). */
+/* store.h (public) - further disks of a node, behind struct store_door (base/doors.h). */
 #ifndef QFS_IO_STORE_H
 #define QFS_IO_STORE_H
 

@@ -1,4 +1,4 @@
-/* warn.h - lets a process choose which failed dials it logs. */
+/* warn.h (public) - lets a process choose which failed dials it logs. */
 #ifndef QFS_IO_NET_WARN_H
 #define QFS_IO_NET_WARN_H
 

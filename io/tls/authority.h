@@ -1,5 +1,5 @@
-/* authority.h - the TLS side of joining and renewal: a node's CA, connections that use a token, and identity files
- * whose key never leaves the machine. Functions that take `why` fail with a NUL-terminated message in it. */
+/* authority.h (public) - the TLS side of joining and renewal: a node's CA, connections that use a token, and identity
+ * files whose key never leaves the machine. Functions that take `why` fail with a NUL-terminated message in it. */
 #ifndef QFS_IO_AUTHORITY_H
 #define QFS_IO_AUTHORITY_H
 

@@ -1,4 +1,4 @@
-/* gateway.h - answers Consul's key, transaction and session API from the entries of one volume.
+/* gateway.h (public) - answers Consul's key, transaction and session API from the entries of one volume.
  *
  * The gateway is an ordinary client and stores nothing, so any number of them can serve a volume. Its caller speaks
  * HTTP, and passes each request through kv_gateway_begin(), kv_gateway_feed(), kv_gateway_run() and kv_gateway_end().

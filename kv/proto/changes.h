@@ -1,4 +1,4 @@
-/* changes.h - what lets a client read only the changed parts of a tree. */
+/* changes.h (public) - what lets a client read only the changed parts of a tree. */
 #ifndef QFS_KV_PROTO_CHANGES_H
 #define QFS_KV_PROTO_CHANGES_H
 

@@ -1,4 +1,4 @@
-/* close.h - a close hint of the change feed (feed.h) that travels with a rename or removal. */
+/* close.h (public) - a close hint of the change feed (feed.h) that travels with a rename or removal. */
 #ifndef QFS_KV_PROTO_CLOSE_H
 #define QFS_KV_PROTO_CLOSE_H
 

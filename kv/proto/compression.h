@@ -1,4 +1,4 @@
-/* compression.h - how clients learn a cluster's setting for compression, and pass it to a standby. */
+/* compression.h (public) - how clients learn a cluster's setting for compression, and pass it to a standby. */
 #ifndef QFS_KV_PROTO_COMPRESSION_H
 #define QFS_KV_PROTO_COMPRESSION_H
 

@@ -1,4 +1,4 @@
-/* file_effect.h - what an operation that names an inode by its number does to that inode.
+/* file_effect.h (public) - what an operation that names an inode by its number does to that inode.
  *
  * Write-back asks this to order reads, to rescue data and to mark damaged files. The answer follows from the
  * operation's events in KV_OPS. */

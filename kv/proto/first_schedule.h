@@ -1,4 +1,5 @@
-/* first_schedule.h - a default for the schedule of snapshots, which must not undo an administrator's choice. */
+/* first_schedule.h (public) - a default for the schedule of snapshots, which must not undo an administrator's
+ * choice. */
 #ifndef QFS_KV_PROTO_FIRST_SCHEDULE_H
 #define QFS_KV_PROTO_FIRST_SCHEDULE_H
 

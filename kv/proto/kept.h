@@ -1,4 +1,4 @@
-/* kept.h - the marks of files whose pages a mount keeps (mount/cache/kept.h).
+/* kept.h (public) - the marks of files whose pages a mount keeps (mount/cache/kept.h).
  *
  * While a session has marked a file, no other session reads or changes its data. The leader first asks the mount to
  * send its pages, and the call fails with the mark's error if the mark is still there afterwards. A change that

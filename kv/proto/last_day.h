@@ -1,4 +1,4 @@
-/* last_day.h - chooses the snapshot that keeps a day of history, which a full disk does not displace.
+/* last_day.h (public) - chooses the snapshot that keeps a day of history, which a full disk does not displace.
  *
  * It is the newest scheduled snapshot that is a day old, or the one that retains the most data if none is that old. A
  * program that overwrites all files therefore fails before their last good versions are gone. The empty snapshots with

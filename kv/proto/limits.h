@@ -1,4 +1,4 @@
-/* limits.h - counts that the nodes enforce and that monitoring warns about. */
+/* limits.h (public) - counts that the nodes enforce and that monitoring warns about. */
 #ifndef QFS_KV_PROTO_LIMITS_H
 #define QFS_KV_PROTO_LIMITS_H
 

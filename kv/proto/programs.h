@@ -1,4 +1,4 @@
-/* programs.h - what mounts and the leader say about running programs. See mount/cache/programs.h. */
+/* programs.h (public) - what mounts and the leader say about running programs. See mount/cache/programs.h. */
 #ifndef QFS_KV_PROTO_PROGRAMS_H
 #define QFS_KV_PROTO_PROGRAMS_H
 

@@ -1,4 +1,5 @@
-/* protection.h - the operations that make a directory with files a volume, and that change how a volume is protected.
+/* protection.h (public) - the operations that make a directory with files a volume, and that change how a volume is
+ * protected.
  *
  * VOLUME_PROTECT can give FS_VOLUME_PARITY and FS_VOLUME_NO_STANDBY, and can take only the second. Giving parity begins
  * a pass that marks the volume's data (fs/data/parity_mark.h), even if the volume has parity already.

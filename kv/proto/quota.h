@@ -1,4 +1,4 @@
-/* quota.h - the protocol of quotas. See fs/accounts/account.h and docs/VOLUMES.md. */
+/* quota.h (public) - the protocol of quotas. See fs/accounts/account.h and docs/VOLUMES.md. */
 #ifndef QFS_KV_PROTO_QUOTA_H
 #define QFS_KV_PROTO_QUOTA_H
 

@@ -1,4 +1,4 @@
-/* repack.h - REPACK_STEP, which brings a few MiB of existing files to the setting for compression.
+/* repack.h (public) - REPACK_STEP, which brings a few MiB of existing files to the setting for compression.
  *
  * DATA has the u64 inode numbers of files, and OFF is the offset in the first of them. The leader keeps nothing between
  * two steps, and repeating one is harmless. The reply's DATA is a struct kv_repack_result. */

@@ -1,4 +1,4 @@
-/* scan.h - the long queries about space, DU and SNAPSHOT_DRY_RUN.
+/* scan.h (public) - the long queries about space, DU and SNAPSHOT_DRY_RUN.
  *
  * The result comes in pages of items, and describes the moment of the first request. OFF is the number of the page. The
  * reply's OFF is 1 for the last page, and an earlier one may be empty. The state belongs to the connection, so after

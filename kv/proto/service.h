@@ -1,4 +1,4 @@
-/* service.h - what the cluster knows of the service of a volume (laws 14 and 15).
+/* service.h (public) - what the cluster knows of the service of a volume (laws 14 and 15).
  *
  * The record says whether the service should run, how it is described, and what each machine has last reported. It has
  * no command, and no machine applies the description by itself, because every writer of the cluster could then run

@@ -1,4 +1,4 @@
-/* tight.h - the list of accounts whose growth a write-back mount must not complete by itself.
+/* tight.h (public) - the list of accounts whose growth a write-back mount must not complete by itself.
  *
  * A streamed change is never refused. A tight volume therefore has no exclusive leases, but a lease on a directory does
  * not say which users will create files in it. The leader instead lists the users and groups that are tight, and all

@@ -1,4 +1,4 @@
-/* unscheduled.h - the protocol of volumes without scheduled snapshots. See fs/snapshots/omitted.h. */
+/* unscheduled.h (public) - the protocol of volumes without scheduled snapshots. See fs/snapshots/omitted.h. */
 #ifndef QFS_KV_PROTO_UNSCHEDULED_H
 #define QFS_KV_PROTO_UNSCHEDULED_H
 

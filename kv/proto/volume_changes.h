@@ -1,4 +1,5 @@
-/* volume_changes.h - the operations that read a volume's settings, and that give it others. The functions are pure.
+/* volume_changes.h (public) - the operations that read a volume's settings, and that give it others. The functions are
+ * pure.
  *
  * The store keeps the settings in several rows. Only this file knows which operation changes which. */
 #ifndef QFS_KV_PROTO_VOLUME_CHANGES_H

@@ -1,4 +1,5 @@
-/* volume_options.h - the table of a volume's options, and the comparison of two volumes. The functions are pure.
+/* volume_options.h (public) - the table of a volume's options, and the comparison of two volumes. The functions are
+ * pure.
  *
  * An option is one setting that an owner chooses, such as a limit. CONTRIBUTING.md has the recipe for a new one. */
 #ifndef QFS_KV_PROTO_VOLUME_OPTIONS_H

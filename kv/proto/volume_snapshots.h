@@ -1,4 +1,4 @@
-/* volume_snapshots.h - the protocol of the snapshots of one volume. See fs/snapshots/of_volume.h.
+/* volume_snapshots.h (public) - the protocol of the snapshots of one volume. See fs/snapshots/of_volume.h.
  *
  * VSNAP_TAKE follows a VSNAP_PREPARE, and waits only for the exclusive leases in that volume. Once a client has the id,
  * it reads and holds the snapshot like any other (named.h). A scan, listing or comparison that starts above the volume

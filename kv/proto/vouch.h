@@ -1,4 +1,4 @@
-/* vouch.h - how long a mount may rely on the list of named snapshots. */
+/* vouch.h (public) - how long a mount may rely on the list of named snapshots. */
 #ifndef QFS_KV_PROTO_VOUCH_H
 #define QFS_KV_PROTO_VOUCH_H
 

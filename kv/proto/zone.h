@@ -1,4 +1,5 @@
-/* zone.h - the name of a member's zone. The cluster only stores and reports it; see admin/client/reports/zones.h. */
+/* zone.h (public) - the name of a member's zone. The cluster only stores and reports it; see
+ * admin/client/reports/zones.h. */
 #ifndef QFS_KV_PROTO_ZONE_H
 #define QFS_KV_PROTO_ZONE_H
 

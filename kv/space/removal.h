@@ -1,4 +1,4 @@
-/* removal.h - decides from the members' status whether a member can be removed. It is pure.
+/* removal.h (public) - decides from the members' status whether a member can be removed. It is pure.
  *
  * A member that runs goes only when the others have confirmed the target number of copies of its data. They read
  * their copies before they confirm (raft/data/reading.h). Without bands, the command has them scrubbed instead. */

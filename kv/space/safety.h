@@ -1,4 +1,4 @@
-/* safety.h - decides from the members' status what a cluster survives.
+/* safety.h (public) - decides from the members' status what a cluster survives.
  *
  * The functions are pure. The commands and the simulator call the same ones. */
 #ifndef QFS_KV_SPACE_SAFETY_H

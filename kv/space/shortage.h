@@ -1,4 +1,4 @@
-/* shortage.h - a member's state of shortage: what it lacks, on which disk, and who has used it up.
+/* shortage.h (public) - a member's state of shortage: what it lacks, on which disk, and who has used it up.
  *
  * The state is a pure function of the member's report. That has only facts which the node stores or measures again
  * after a restart, so neither the node nor the leader has to remember anything. Admission, placement, the deletion of

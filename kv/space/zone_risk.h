@@ -1,4 +1,5 @@
-/* zone_risk.h - decides what a cluster would suffer if several members failed together. The function is pure. */
+/* zone_risk.h (public) - decides what a cluster would suffer if several members failed together. The function is
+ * pure. */
 #ifndef QFS_KV_SPACE_ZONE_RISK_H
 #define QFS_KV_SPACE_ZONE_RISK_H
 

@@ -1,4 +1,4 @@
-/* kept.h - keeps the pages of mappings that the cluster has refused, until it accepts them.
+/* kept.h (public) - keeps the pages of mappings that the cluster has refused, until it accepts them.
  *
  * The kernel writes a mapping back when no program is waiting for the result, and marks the pages clean even if that
  * fails. The mount therefore passes its calls through this layer, which sits above the cache. Without kept pages, it

@@ -1,4 +1,4 @@
-/* loans.h - records the names, present or absent, that the kernel may use without asking the mount. Pure.
+/* loans.h (public) - records the names, present or absent, that the kernel may use without asking the mount. Pure.
  *
  * A name cannot be taken back promptly, because the notification needs the lock of its directory. However, every path
  * walk checks a directory's permissions before it uses a name there, and invalidating attributes never blocks. The

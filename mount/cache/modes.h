@@ -1,5 +1,5 @@
-/* modes.h - where a mount writes back: everywhere with -o writeback, and otherwise in the volumes that have that
- * option.
+/* modes.h (public) - where a mount writes back: everywhere with -o writeback, and otherwise in the volumes that have
+ * that option.
  *
  * A mount that *follows* the volumes learns the mode of one from the reply to each lease request or change in it. The
  * store grants it no exclusive lease elsewhere, so a wrong belief cannot defer a change there.

@@ -1,4 +1,4 @@
-/* programs.h - keeps other clients from overwriting the programs that run from this mount.
+/* programs.h (public) - keeps other clients from overwriting the programs that run from this mount.
  *
  * While a file runs, the cache returns its lease only down to KV_LEASE_NAME. On a regular file, that level conflicts
  * with changes of the contents and with nothing else (kv/store/leases/lease_conflict.c). The leader refuses such a

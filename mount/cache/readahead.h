@@ -1,4 +1,4 @@
-/* readahead.h - lets the caller of a READ limit what the cache reads ahead. */
+/* readahead.h (public) - lets the caller of a READ limit what the cache reads ahead. */
 #ifndef QFS_CACHE_READAHEAD_H
 #define QFS_CACHE_READAHEAD_H
 

@@ -1,4 +1,4 @@
-/* tenure.h - leases that the mount relies on for the kernel's pages of a file (mount/kernel/mappings.h).
+/* tenure.h (public) - leases that the mount relies on for the kernel's pages of a file (mount/kernel/mappings.h).
  *
  * A *tenure* is a number that stays the same from the grant of a lease to its return. No other client changes the file
  * during a tenure. Even a cache without memory takes these leases. */

@@ -1,4 +1,4 @@
-/* ops_quota.h - lets users read their own quotas through the mount. */
+/* ops_quota.h (public) - lets users read their own quotas through the mount. */
 #ifndef QFS_MOUNT_OPS_QUOTA_H
 #define QFS_MOUNT_OPS_QUOTA_H
 

@@ -1,4 +1,5 @@
-/* penalty.h - avoids a member for one purpose after it has been late, for a time that doubles with each repeat.
+/* penalty.h (public) - avoids a member for one purpose after it has been late, for a time that doubles with each
+ * repeat.
  *
  * A node keeps one record for each member in its link table, and a client one for each node that it uses. */
 #ifndef QFS_RAFT_LINKS_PENALTY_H

@@ -1,4 +1,4 @@
-/* segment_size.h - the size of the log's segments, unless its configuration has another. */
+/* segment_size.h (public) - the size of the log's segments, unless its configuration has another. */
 #ifndef QFS_RAFT_LOG_SEGMENT_SIZE_H
 #define QFS_RAFT_LOG_SEGMENT_SIZE_H
 

@@ -42,38 +42,9 @@ PRIVATE = {
 # These folders are collections of modules, each with a public header of its own.
 MODULES = "util daemon admin/standby admin/client admin/monitor admin/setup admin/recover admin/service"
 
-# Public headers other than FOLDER/FOLDER.h. mr/mr.h is installed for applications, so it cannot use our own types.
-PUBLIC = ("admin/backup/undelete/choice.h admin/backup/undelete/mounted.h admin/change/run.h base/address.h "
-          "io/spares.h "
-          "admin/standby/transfer/standby.h "
-          "base/authority.h base/backoff.h base/base64.h base/calendar.h base/contention.h base/disk_advice.h "
-          "base/affix.h base/codec.h base/format.h base/hex.h base/json_reader.h base/locality.h base/scoped.h "
-          "base/utf8.h base/version.h "
-          "mount/cache/kept.h mount/cache/loans.h mount/cache/programs.h mount/cache/tenure.h "
-          "mount/cache/modes.h "
-          "mount/cache/readahead.h fs/access.h fs/accounts/account.h fs/accounts/du.h fs/accounts/marks.h "
-          "fs/accounts/volume_settings.h "
-          "fs/accounts/owners.h fs/data/abandoned.h fs/data/edits.h fs/data/padding.h fs/data/remnant.h "
-          "fs/data/parity_mark.h "
-          "fs/data/repack.h fs/keys/entry.h fs/keys/entry_name.h fs/keys/reach.h "
-          "fs/snapshots/delta.h fs/snapshots/dry_run.h fs/snapshots/narrowed.h fs/snapshots/omitted.h "
-          "fs/snapshots/withdrawn.h "
-          "fs/varint.h io/disk/store.h io/library.h io/net/warn.h io/sha256.h io/tls/authority.h kv/enroll.h "
-          "kv/contender.h kv/exclusive.h kv/pid_lock.h kv/proto/service.h "
-          "kv/gateway/gateway.h kv/handover.h kv/lock_use.h kv/offline.h kv/path.h kv/promise.h kv/proto/close.h "
-          "kv/proto/changes.h kv/proto/compression.h kv/proto/file_effect.h kv/proto/kept.h kv/proto/limits.h "
-          "kv/proto/first_schedule.h kv/proto/last_day.h kv/proto/quota.h kv/proto/repack.h kv/proto/unscheduled.h "
-          "kv/proto/volume_changes.h kv/proto/volume_snapshots.h base/omap_count.h fs/snapshots/of_volume.h "
-          "kv/proto/volume_options.h kv/proto/protection.h fs/accounts/adoption.h fs/snapshots/unsent.h "
-          "kv/proto/scan.h kv/proto/standby.h kv/proto/tight.h kv/proto/vouch.h kv/reader.h kv/space/removal.h "
-          "kv/proto/programs.h kv/proto/zone.h kv/space/zone_risk.h "
-          "kv/space/safety.h kv/space/shortage.h kv/status.h mount/activity.h mount/lock_lease.h "
-          "mount/exclusive.h mount/slow_links.h "
-          "mount/ops/ops_quota.h mount/proc_status.h mount/restart.h mr/settings.h mr/text.h mr/tls.h "
-          "raft/handover.h raft/links.h raft/stream.h "
-          "raft/links/penalty.h raft/log/damage/rescue.h raft/log/hot/hot.h raft/log/space/circulation.h "
-          "raft/log/space/grouping.h raft/log/space/margin.h raft/log/stores/store_change.h raft/reread.h "
-          "raft/log/segment_size.h raft/stripe.h raft/trial.h")
+# A header other than FOLDER/FOLDER.h is public if it begins with "/* NAME.h (public) - ". These are public without that
+# mark, because scripts/lint-exempt.txt keeps their comments as they are. Never add one.
+UNMARKED_PUBLIC = "fs/varint.h"
 
 
 def ordered(top: str, layers: str, leaves: str) -> dict[str, str]:

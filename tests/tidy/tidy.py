@@ -52,6 +52,14 @@ def check_file(top, path):
             slip(path, i, "only mount/caller/ examines other processes; add a question to caller/thread.h")
 
 
+def is_marked_public(header):
+    for path in (f"{TOP}/{header}", f"{TOP}/{header}.in"):
+        if os.path.exists(path):
+            with open(path, encoding="utf-8") as f:
+                return f.readline().startswith(f"/* {os.path.basename(header)} (public) - ") or header in layers.UNMARKED_PUBLIC.split()
+    return False
+
+
 def check_include(top, path, i, kind, target):
     if top not in FOLDERS:
         return
@@ -67,10 +75,10 @@ def check_include(top, path, i, kind, target):
         return
     elif folder not in layers.FOLDERS[top].split():
         slip(path, i, f"{top}/ may not include {folder}/ (tests/tidy/layers.py)")
-    elif target in layers.PUBLIC.split() or folder in layers.MODULES.split():
+    elif folder in layers.MODULES.split() or is_marked_public(target):
         return
     elif name != f"{os.path.basename(folder)}.h" and folder not in layers.PRIVATE.get(top, "").split():
-        slip(path, i, f"{target} is private; include {folder}/{os.path.basename(folder)}.h")
+        slip(path, i, f"{target} is private; include {folder}/{os.path.basename(folder)}.h, or write (public) after the name in its first line")
 
 
 def check_sibling(top, path, i, name):

@@ -1,4 +1,4 @@
-/* choice.h - chooses the snapshot from which undelete takes a path.
+/* choice.h (public) - chooses the snapshot from which undelete takes a path.
  *
  * The rules are the same whether the snapshots are read with an identity (cluster_history.c) or in a mount (mounted.h).
  * Each of those presents them as a struct backup_history. */

@@ -1,4 +1,4 @@
-/* mounted.h - undelete for a user who has no identity, from the directory .snapshots of a mount.
+/* mounted.h (public) - undelete for a user who has no identity, from the directory .snapshots of a mount.
  *
  * Only ordinary system calls are used, so the kernel decides what the user may see and create. */
 #ifndef QFS_BACKUP_MOUNTED_H

@@ -1,4 +1,4 @@
-/* standby.h - keeps a standby cluster up to date with its source, as a client of both. See docs/STANDBY.md.
+/* standby.h (public) - keeps a standby cluster up to date with its source, as a client of both. See docs/STANDBY.md.
  *
  * All progress is recorded in the two clusters, so a transfer continues after any failure, in this process or another.
  * The functions block by running the caller's event loops, which in the simulator are two simulated worlds. */

@@ -1,4 +1,4 @@
-/* rescue.h - lets log_open() do without the parts of a data directory that a node would get from its peers.
+/* rescue.h (public) - lets log_open() do without the parts of a data directory that a node would get from its peers.
  *
  *   damaged or missing     what takes its place
  *   ---------------------  --------------------------------------------------------------------

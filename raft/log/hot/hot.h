@@ -1,4 +1,5 @@
-/* hot.h - the SSD cache: disposable copies, in the data directory, of the pages of slower stores that small reads need.
+/* hot.h (public) - the SSD cache: disposable copies, in the data directory, of the pages of slower stores that small
+ * reads need.
  *
  * A page is copied when it is written to a store with data that hot_hints.h selects, when a small read fetches it or a
  * neighbor from a store, and when compaction moves data that has a copy. Reads try the copies. The checks

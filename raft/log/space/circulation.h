@@ -1,4 +1,4 @@
-/* circulation.h - keeps the segments of a log in circulation while its disk has no space for another one.
+/* circulation.h (public) - keeps the segments of a log in circulation while its disk has no space for another one.
  *
  * The log then reuses its spares, and a single live byte keeps a segment from becoming a spare again. Compaction
  * therefore collects such bytes in one payload segment. It may take even the last spare for that, because its victim

@@ -1,5 +1,5 @@
-/* grouping.h - remembers which file the recent writes belong to, so that compaction can put each file's data together
- * when it moves to a store. These are only hints: they are not saved, and the oldest give way. */
+/* grouping.h (public) - remembers which file the recent writes belong to, so that compaction can put each file's data
+ * together when it moves to a store. These are only hints: they are not saved, and the oldest give way. */
 #ifndef QFS_RAFT_LOG_SPACE_GROUPING_H
 #define QFS_RAFT_LOG_SPACE_GROUPING_H
 

@@ -1,4 +1,4 @@
-/* margin.h - the disk space that a log needs beside its file data. */
+/* margin.h (public) - the disk space that a log needs beside its file data. */
 #ifndef QFS_RAFT_LOG_SPACE_MARGIN_H
 #define QFS_RAFT_LOG_SPACE_MARGIN_H
 

@@ -1,4 +1,5 @@
-/* store_change.h - changes the stores of a running log. Nothing here deletes data from a disk that may be needed. */
+/* store_change.h (public) - changes the stores of a running log. Nothing here deletes data from a disk that may be
+ * needed. */
 #ifndef QFS_RAFT_LOG_STORES_STORE_CHANGE_H
 #define QFS_RAFT_LOG_STORES_STORE_CHANGE_H
 
