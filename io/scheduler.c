@@ -2,11 +2,7 @@
  *
  * A commit passes through several threads, and each runs for only some microseconds. Two things can make one of them
  * wait much longer for its processor: the rest of another program's time slice, and another loop that is polling
- * (spin.h).
- *
- * Gain, with three local nodes on two cores that twenty other threads want: 300 small writes in the default mode take
- * 211 instead of 342 ms with short slices, and the mount's loop needs 14 instead of 50 ms of processor time if it
- * consults the load (medians of nine). `bench/run fs --rows append_100b` has that load. */
+ * (spin.h). */
 #include "io/scheduler.h"
 
 #include <fcntl.h>

@@ -2,10 +2,7 @@
  *
  * A direct write reaches the device as a list of physically contiguous pieces: from the heap one for each 4 KiB, from a huge
  * page a single one. Virtual disks pay for each piece, far more than it costs to copy it (docs/dev/ARCHITECTURE.md). The pages are
- * the kernel's transparent ones: where it has none to give this is ordinary memory, and only speed is lost.
- *
- * Gain: the first read of a file of 96 MiB through a new mount takes 97 instead of 161 ms, and 85 instead of 143 ms of processor
- * time (medians of 15, three local nodes). `bench/run bulk --rows read` has that load. */
+ * the kernel's transparent ones: where it has none to give this is ordinary memory, and only speed is lost. */
 #ifndef QFS_IO_HUGE_H
 #define QFS_IO_HUGE_H
 

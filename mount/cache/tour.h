@@ -2,10 +2,7 @@
  *
  * The tour is a list of queries, its *steps*, in depth-first order. When a listing arrives, steps for its
  * subdirectories, its links and its next page are inserted after it. Nothing is fetched ahead until a program reaches
- * one of them.
- *
- * Gain: with a round trip of 1 ms, `find` walks a snapshot of 1,110 directories through a new mount in 0.13 instead of
- * 1.8 s (medians of five). There is none beside the leader. */
+ * one of them. */
 #ifndef QFS_CACHE_TOUR_H
 #define QFS_CACHE_TOUR_H
 

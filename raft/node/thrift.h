@@ -8,10 +8,7 @@
  * A batch leaves when the stream pauses for THRIFT_NS. That is also how long a commit waits, once, for a chosen
  * follower that has failed. Otherwise a batch leaves after a quarter of the heartbeat interval, together with the
  * newest entry. The followers race for that entry, so the fastest ones are chosen again. Nodes that share a disk delay
- * each other's writes, and therefore treat every small entry as part of a stream.
- *
- * Gain: on three hosts, a lone commit takes 0.8 of the processor time, and 14 instead of 19 wake-ups (medians of 24
- * rounds). `bench/run shell --rows 'lone-*'` has that load. */
+ * each other's writes, and therefore treat every small entry as part of a stream. */
 #ifndef QFS_RAFT_NODE_THRIFT_H
 #define QFS_RAFT_NODE_THRIFT_H
 
