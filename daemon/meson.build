@@ -19,7 +19,7 @@ daemon_sources = files(
   'pod/share.c',
   'process.c',
   'service/contend.c',
-  'service/jobs.c',
+  'service/children.c',
   'service/watch.c',
   'service/writes.c',
   'standby_service.c',

@@ -62,7 +62,7 @@
     X(VOLUME_ALIAS, 'v') /* kv/store/identities/alias.h */ \
     X(FEED_READER, 't') /* kv/store/watches/feed.h */ \
     X(FEED_WRITER, 'u') /* kv/store/watches/feed.h */ \
-    X(STANDBY, 'w') /* kv/store/standbys/standby.h */ \
+    X(STANDBY, 'w') /* kv/store/standbys/standby_exec.h */ \
     X(SITE, '{') /* kv/store/standbys/site.h */ \
     X(ENTRY_SESSIONS, '|') /* kv/store/entries/entry_rows.h */ \
     X(PACKING, '}') /* fs/data/packing.h */ \

@@ -19,7 +19,7 @@ struct omission {
 void backup__carried_note(struct backup__carried *c, const struct backup__reader *reader)
 {
     struct slice value = {0};
-    c->last = reader->job->archive.id;
+    c->last = reader->cmd->archive.id;
     if (!reader->omitted) return;
     put_u64(&c->omissions, c->last);
     put_u8(&c->omissions,
@@ -55,7 +55,7 @@ static bool find_spared(const struct backup__carried *c, struct slice list, stru
     struct omap *removed = backup__removed_directories(list);
     struct reader in = all_omissions(c);
     bool may_have_moved = false;
-    for (struct omission o; next_omission(&in, c->volumes->job->archive.id, &o);) {
+    for (struct omission o; next_omission(&in, c->volumes->cmd->archive.id, &o);) {
         if (o.is_new) continue;
         if (backup__volumes_have(c->volumes, o.path) && !backup__paths_have(removed, o.path))
             backup__paths_add(spared, o.path);
@@ -70,25 +70,25 @@ static bool find_spared(const struct backup__carried *c, struct slice list, stru
 static bool set_aside(struct backup__carried *c, struct fs_attr top, struct slice path)
 {
     char name[sizeof "kept-volume-0123456789abcdef"];
-    struct backup_job *job = c->volumes->job;
+    struct backup_cmd *cmd = c->volumes->cmd;
     SCOPED_BUF from = backup__volumes_path(c->volumes, path);
     struct slice parent = path;
     struct fs_attr dir = top;
-    snprintf(name, sizeof name, ASIDE_FORMAT, hash64(job->archive.id, path.p, path.n));
+    snprintf(name, sizeof name, ASIDE_FORMAT, hash64(cmd->archive.id, path.p, path.n));
     struct kv_op rename = {.code = KV_RENAME,
                            .name = kv_path_last(&parent),
                            .ino2 = top.ino,
                            .name2 = slice_str(name),
                            .flags = FS_RENAME_NOREPLACE};
-    int err = backup__walk(job, parent, KV_PATH_FIND, &dir);
+    int err = backup__walk(cmd, parent, KV_PATH_FIND, &dir);
     rename.ino = dir.ino;
-    if (!err) err = backup__walk(job, rename.name, KV_PATH_FIND, &dir);
+    if (!err) err = backup__walk(cmd, rename.name, KV_PATH_FIND, &dir);
     const bool has_files = !err && dir.size;
-    if (has_files) err = backup__call(job, &rename, NULL);
-    if (err) backup__restore_failed(job, err, backup__text(&from));
+    if (has_files) err = backup__call(cmd, &rename, NULL);
+    if (err) backup__restore_failed(cmd, err, backup__text(&from));
     if (has_files && !err) {
         backup__volumes_move(c->volumes, path, rename.name2);
-        backup__warn(job,
+        backup__warn(cmd,
                      "the volume " PATH_FORMAT " is gone in an increment, but may have been renamed to one that the "
                      "increment omits; its earlier files are in '%s' at the top of the target",
                      backup__text(&from), name);
@@ -97,14 +97,14 @@ static bool set_aside(struct backup__carried *c, struct fs_attr top, struct slic
 }
 
 /* Appends the entries of a directory to `list`, and the number and path of each subdirectory to `queue`. */
-static void list_directory(struct backup_job *job, uint64_t dir, struct buf *path, struct buf *list, struct buf *queue)
+static void list_directory(struct backup_cmd *cmd, uint64_t dir, struct buf *path, struct buf *list, struct buf *queue)
 {
     SCOPED_BUF page = {0}, after = {0};
     struct fs_attr attr;
-    for (struct kv_reply reply = {0}; !reply.off && !job->err;) {
+    for (struct kv_reply reply = {0}; !reply.off && !cmd->err;) {
         const struct kv_op op = {.code = KV_READDIR, .ino = dir, .name = buf_slice(&after), .len = LISTING_BYTES};
-        const int err = backup__ask(job, &op, &reply, &page);
-        if (err < 0) backup__restore_failed(job, err, backup__text(path));
+        const int err = backup__ask(cmd, &op, &reply, &page);
+        if (err < 0) backup__restore_failed(cmd, err, backup__text(path));
         struct reader in = reader_of(reply.data);
         for (struct slice name; err >= 0 && kv_dirent_next(&in, &name, &attr);) {
             SCOPED_BUF child = backup__joined(buf_slice(path), name);
@@ -120,31 +120,31 @@ static void list_directory(struct backup_job *job, uint64_t dir, struct buf *pat
 }
 
 /* Appends everything below a directory to `list`, with each directory before its entries. */
-static void list_tree(struct backup_job *job, struct fs_attr at, struct slice top, struct buf *list)
+static void list_tree(struct backup_cmd *cmd, struct fs_attr at, struct slice top, struct buf *list)
 {
     SCOPED_BUF queue = {0}, path = {0};
     put_bytes(&path, top);
-    int err = backup__walk(job, top, KV_PATH_FIND, &at);
-    if (err) backup__restore_failed(job, err, backup__text(&path));
-    list_directory(job, at.ino, &path, list, &queue);
-    for (size_t done = 0; done < queue.n && !job->err;) {
+    int err = backup__walk(cmd, top, KV_PATH_FIND, &at);
+    if (err) backup__restore_failed(cmd, err, backup__text(&path));
+    list_directory(cmd, at.ino, &path, list, &queue);
+    for (size_t done = 0; done < queue.n && !cmd->err;) {
         struct reader in = reader_of(slice_after(buf_slice(&queue), done));
         const uint64_t dir = get_u64(&in);
         buf_clear(&path);
         put_bytes(&path, get_slice32(&in));
         done = queue.n - reader_left(&in);
-        list_directory(job, dir, &path, list, &queue);
+        list_directory(cmd, dir, &path, list, &queue);
     }
 }
 
 /* The increment was made against an empty view of these volumes, so it cannot list what they have in the target. */
 static struct buf list_superseded(const struct backup__carried *c, struct fs_attr top, const struct omap *spared)
 {
-    struct backup_job *job = c->volumes->job;
+    struct backup_cmd *cmd = c->volumes->cmd;
     struct reader in = all_omissions(c);
     struct buf list = {0};
-    for (struct omission o; next_omission(&in, job->archive.base_id, &o);)
-        if (!backup__paths_have(spared, o.path)) list_tree(job, top, o.path, &list);
+    for (struct omission o; next_omission(&in, cmd->archive.base_id, &o);)
+        if (!backup__paths_have(spared, o.path)) list_tree(cmd, top, o.path, &list);
     backup__list_reverse(&list);
     return list;
 }
@@ -176,17 +176,17 @@ void backup__carried_revise(struct backup__carried *c, struct fs_attr top, struc
 
 void backup__carried_report(const struct backup__carried *c, struct fs_attr top)
 {
-    struct backup_job *job = c->volumes->job;
+    struct backup_cmd *cmd = c->volumes->cmd;
     struct reader in = all_omissions(c);
-    for (struct omission o; !job->err && next_omission(&in, c->last, &o); job->omitted++) {
+    for (struct omission o; !cmd->err && next_omission(&in, c->last, &o); cmd->omitted++) {
         struct kv_reply now;
         struct fs_attr dir = top;
         SCOPED_BUF path = backup__volumes_path(c->volumes, o.path);
-        const bool has_files = backup__walk(job, o.path, KV_PATH_FIND, &dir) == 0 &&
-                               backup__call(job, &(struct kv_op){.code = KV_GETATTR, .ino = dir.ino}, &now) == 0 &&
+        const bool has_files = backup__walk(cmd, o.path, KV_PATH_FIND, &dir) == 0 &&
+                               backup__call(cmd, &(struct kv_op){.code = KV_GETATTR, .ino = dir.ino}, &now) == 0 &&
                                now.attr.size;
-        backup__warn(job, "the volume " PATH_FORMAT " %s, because the %s was made from a scheduled snapshot",
+        backup__warn(cmd, "the volume " PATH_FORMAT " %s, because the %s was made from a scheduled snapshot",
                      backup__text(&path), has_files ? "has the files of an earlier archive" : "is empty",
-                     job->archive.base_id ? "last increment" : "backup");
+                     cmd->archive.base_id ? "last increment" : "backup");
     }
 }

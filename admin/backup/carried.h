@@ -18,9 +18,9 @@ struct backup__carried {
 
 /* Takes each member of each archive. In a chain, all must have been noted before the first increment is applied. */
 void backup__carried_note(struct backup__carried *carried, const struct backup__reader *reader);
-/* Corrects the list of removals of the job's present increment. `top` is the target, and no change is in flight. */
+/* Corrects the list of removals of the command's present increment. `top` is the target, and no change is in flight. */
 void backup__carried_revise(struct backup__carried *carried, struct fs_attr top, struct buf *list);
-/* Names the volumes that the last archive omits, and counts them in job->omitted. */
+/* Names the volumes that the last archive omits, and counts them in cmd->omitted. */
 void backup__carried_report(const struct backup__carried *carried, struct fs_attr top);
 
 #endif

@@ -64,7 +64,7 @@ static bool scan_ends_soon(struct backup__scan *scan)
     return false;
 }
 
-int backup__changes_fetch(struct backup_job *job, const struct backup__tree trees[2], struct buf *start, uint32_t flags,
+int backup__changes_fetch(struct backup_cmd *cmd, const struct backup__tree trees[2], struct buf *start, uint32_t flags,
                           uint64_t most, struct buf *changes)
 {
     struct kv_op op = {.code = KV_SNAPSHOT_DIFF,
@@ -81,14 +81,14 @@ int backup__changes_fetch(struct backup_job *job, const struct backup__tree tree
         fs_position_encode(&at, &position);
         op.data = buf_slice(&position);
         op.mode = (uint32_t)reply.off | flags;
-        err = backup__ask(job, &op, &reply, &page);
+        err = backup__ask(cmd, &op, &reply, &page);
         struct reader in = reader_of(reply.data);
         at = fs_position_decode(&in);
         if (!err) err = reply.off > FS_PATH_PASSES ? QE_FRAME : take_changes(start, &in, changes);
-        if (!err && pages == FREE_PAGES) backup__scan_open(&rival, job, trees[0], start);
-        if (!err && (count_of(changes) > most || (rival.job && scan_ends_soon(&rival)))) err = -E2BIG;
+        if (!err && pages == FREE_PAGES) backup__scan_open(&rival, cmd, trees[0], start);
+        if (!err && (count_of(changes) > most || (rival.cmd && scan_ends_soon(&rival)))) err = -E2BIG;
     }
-    if (rival.job) backup__scan_close(&rival);
+    if (rival.cmd) backup__scan_close(&rival);
     sort_and_merge(changes);
     return err;
 }
@@ -111,20 +111,20 @@ static void count_name(struct omap *files, const struct fs_attr *attr, bool is_b
     omap_put(files, key, slice_of(&names, sizeof names));
 }
 
-static bool has_whole_links(struct backup_job *job, struct backup__tree tree, const struct buf *start,
+static bool has_whole_links(struct backup_cmd *cmd, struct backup__tree tree, const struct buf *start,
                             const struct buf *changes)
 {
     struct omap *files = omap_new();
     struct omap_iter it;
     bool whole = true;
-    for (size_t i = 0; i < count_of(changes) && !job->err; i++) {
+    for (size_t i = 0; i < count_of(changes) && !cmd->err; i++) {
         const struct backup__change *change = change_at(changes, i);
         const struct fs_attr *attr = tree.side ? &change->found.after : &change->found.before;
         count_name(files, attr, false);
         if (!change->found.below || !S_ISDIR(attr->mode)) continue;
         struct backup__scan scan;
         SCOPED_BUF path = backup__joined(buf_slice(start), buf_slice(&change->path));
-        backup__scan_open(&scan, job, tree, &path);
+        backup__scan_open(&scan, cmd, tree, &path);
         while (backup__scan_next(&scan)) count_name(files, &scan.member.attr, true);
         backup__scan_close(&scan);
     }
@@ -169,22 +169,22 @@ static void add_picks(const struct buf *changes, struct buf *picks)
     backup__picks_sort(picks);
 }
 
-bool backup__select_changes(struct backup_job *job, struct backup__tree trees[2], struct buf *start,
+bool backup__select_changes(struct backup_cmd *cmd, struct backup__tree trees[2], struct buf *start,
                             const struct backup__selector *selector, struct buf *picks)
 {
     struct buf changes = {0};
     struct backup__tree own[2] = {trees[0], trees[1]};
     const uint32_t flags = KV_DIFF_EXACT | (selector->all_volumes ? KV_DIFF_ALL_VOLUMES : 0);
-    const uint64_t most = selector->any_number ? UINT64_MAX : FEW_CHANGES + job->snapshot->files / PICK_COST;
-    if (job->err || job->offline) return false;
+    const uint64_t most = selector->any_number ? UINT64_MAX : FEW_CHANGES + cmd->snapshot->files / PICK_COST;
+    if (cmd->err || cmd->offline) return false;
     for (unsigned side = 0; side < 2; side++) {
         own[side].handle &= ~KV_SCAN_FOLLOW;
         own[side].side = side;
     }
-    bool selects = backup__changes_fetch(job, own, start, flags, most, &changes) == 0;
+    bool selects = backup__changes_fetch(cmd, own, start, flags, most, &changes) == 0;
     if (selects) drop_unwanted(&changes, selector);
     for (unsigned side = 0; side < 2 && selects && selector->whole_links; side++)
-        selects = has_whole_links(job, own[side], start, &changes);
+        selects = has_whole_links(cmd, own[side], start, &changes);
     if (selects) add_picks(&changes, picks);
     for (unsigned side = 0; side < 2 && selects; side++) {
         trees[side] = own[side];

@@ -14,8 +14,8 @@ struct backup__change {
 };
 
 /* Fills `changes` with struct backup__change in the order of a scan. `flags` are those of kv/proto/changes.h. Returns 0
- * or an error, which does not make the job fail. It gives up after `most` changes. */
-int backup__changes_fetch(struct backup_job *job, const struct backup__tree trees[2], struct buf *start, uint32_t flags,
+ * or an error, which does not make the command fail. It gives up after `most` changes. */
+int backup__changes_fetch(struct backup_cmd *cmd, const struct backup__tree trees[2], struct buf *start, uint32_t flags,
                           uint64_t most, struct buf *changes);
 void backup__changes_free(struct buf *changes);
 
@@ -30,7 +30,7 @@ struct backup__selector {
 
 /* Restricts both trees to their differences. `picks` also gets the directories that lead there, and the caller frees it
  * with backup__picks_free(). Returns false if it leaves them whole. */
-bool backup__select_changes(struct backup_job *job, struct backup__tree trees[2], struct buf *start,
+bool backup__select_changes(struct backup_cmd *cmd, struct backup__tree trees[2], struct buf *start,
                             const struct backup__selector *selector, struct buf *picks);
 
 #endif

@@ -7,8 +7,8 @@
 #include "admin/backup/archive/member.h"
 
 /* Adds the current setting to a member of a scan, if it is the top directory. */
-void backup__compression_describe(struct backup_job *job, struct backup__member *member);
-/* Turns the setting on if the cluster is empty. If it stays off, the job warns. Returns whether it is on. */
-bool backup__compression_restore(struct backup_job *job, bool is_empty);
+void backup__compression_describe(struct backup_cmd *cmd, struct backup__member *member);
+/* Turns the setting on if the cluster is empty. If it stays off, the command warns. Returns whether it is on. */
+bool backup__compression_restore(struct backup_cmd *cmd, bool is_empty);
 
 #endif

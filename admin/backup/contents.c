@@ -5,7 +5,7 @@
 #define SHORT_RANGE_MAX 4096u
 
 struct comparison {
-    struct backup_job *job;
+    struct backup_cmd *cmd;
     uint64_t inos[2];
     struct kv_request requests[2];
 };
@@ -15,7 +15,7 @@ static bool ask_both(struct comparison *c, struct kv_op op)
 {
     for (unsigned i = 0; i < 2; i++) {
         op.ino = c->inos[i];
-        kv_request_start(&c->requests[i], backup__waiter(c->job), &op);
+        kv_request_start(&c->requests[i], backup__waiter(c->cmd), &op);
     }
     int first = kv_request_finish(&c->requests[0]);
     return kv_request_finish(&c->requests[1]) >= 0 && first >= 0;
@@ -32,10 +32,10 @@ static bool same_range(struct comparison *c, uint64_t off, uint64_t len)
            slice_eq(a->data, b->data);
 }
 
-bool backup__same_contents(struct backup_job *job, const struct backup__member *a, const struct backup__member *b,
+bool backup__same_contents(struct backup_cmd *cmd, const struct backup__member *a, const struct backup__member *b,
                            const uint64_t tags[2])
 {
-    struct comparison c = {.job = job, .inos = {a->attr.ino | tags[0], b->attr.ino | tags[1]}};
+    struct comparison c = {.cmd = cmd, .inos = {a->attr.ino | tags[0], b->attr.ino | tags[1]}};
     const struct kv_file_range *ours = (const void *)a->ranges.p, *theirs = (const void *)b->ranges.p;
     bool same = a->attr.size == b->attr.size && a->ranges.n == b->ranges.n;
     for (size_t i = 0; same && i < a->ranges.n / sizeof *ours; i++) {

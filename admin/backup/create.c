@@ -16,10 +16,10 @@
 #include "kv/proto/volume_snapshots.h"
 
 struct creation {
-    struct backup_job *job;
+    struct backup_cmd *cmd;
     struct buf dir;
     struct backup__tree trees[2];       /* the base of an increment, and the tree to archive */
-    struct backup__increment increment; /* if job->since is set */
+    struct backup__increment increment; /* if cmd->since is set */
     struct buf picks;                   /* of those trees */
     struct buf members;                 /* the struct backup__member that have not been written */
     struct omap *links;                 /* inode number to u32 names still to come and the first path */
@@ -43,46 +43,46 @@ static uint64_t id_of(const struct creation *c, const struct fs_snapshot *snapsh
 /* The older files of a volume that the newer tree omits need not be read. */
 static bool take_change(void *ctx, struct fs_path_change *change)
 {
-    struct backup_job *job = ctx;
+    struct backup_cmd *cmd = ctx;
     if (change->below && change->before.ino == change->after.ino)
-        change->below = !backup__quotas_unscheduled(job, change->after.ino, fs_snapshot_tag(job->snapshot->id));
+        change->below = !backup__quotas_unscheduled(cmd, change->after.ino, fs_snapshot_tag(cmd->snapshot->id));
     return true;
 }
 
 static int open_trees(struct creation *c)
 {
-    struct backup_job *job = c->job;
-    if (!job->offline) kv_client_read_nearby(job->kv, KV_SMALL_READ);
-    int err = backup__tree_open(job, job->snapshot, &c->trees[1]);
-    if (err) return backup__read_failed(job, err, &c->dir);
-    job->archive.index = c->trees[1].index;
-    const int64_t time = job->snapshot  ? job->snapshot->time
-                         : job->offline ? job->offline->time
-                                        : clock_wall(io_clock(job->loop));
-    job->archive.time_s = time > 0 ? (uint64_t)time / NS_PER_S : 0;
-    job->archive.id = job->snapshot ? id_of(c, job->snapshot) : io_random();
+    struct backup_cmd *cmd = c->cmd;
+    if (!cmd->offline) kv_client_read_nearby(cmd->kv, KV_SMALL_READ);
+    int err = backup__tree_open(cmd, cmd->snapshot, &c->trees[1]);
+    if (err) return backup__read_failed(cmd, err, &c->dir);
+    cmd->archive.index = c->trees[1].index;
+    const int64_t time = cmd->snapshot  ? cmd->snapshot->time
+                         : cmd->offline ? cmd->offline->time
+                                        : clock_wall(io_clock(cmd->loop));
+    cmd->archive.time_s = time > 0 ? (uint64_t)time / NS_PER_S : 0;
+    cmd->archive.id = cmd->snapshot ? id_of(c, cmd->snapshot) : io_random();
     c->fetch.session = c->trees[1].handle;
-    if (!job->since) {
-        backup__tree_follow(job, &c->trees[1]);
+    if (!cmd->since) {
+        backup__tree_follow(cmd, &c->trees[1]);
         return 0;
     }
-    job->archive.base_id = id_of(c, job->since);
-    backup__tree_open(job, job->since, &c->trees[0]);
+    cmd->archive.base_id = id_of(c, cmd->since);
+    backup__tree_open(cmd, cmd->since, &c->trees[0]);
     const struct backup__selector selector = {
-        .all_volumes = true, .whole_links = true, .wants = take_change, .ctx = job};
-    backup__select_changes(job, c->trees, &c->dir, &selector, &c->picks);
-    backup__increment_plan(&c->increment, job, c->trees, &c->dir);
+        .all_volumes = true, .whole_links = true, .wants = take_change, .ctx = cmd};
+    backup__select_changes(cmd, c->trees, &c->dir, &selector, &c->picks);
+    backup__increment_plan(&c->increment, cmd, c->trees, &c->dir);
     c->trees[1].farthest = PICK_ANCESTOR;
-    return job->err;
+    return cmd->err;
 }
 
 static uint64_t estimate_size(struct creation *c)
 {
     SCOPED_BUF data = {0};
     struct kv_statfs statfs = {0};
-    if (c->job->since || c->dir.n) return c->increment.bytes;
-    if (c->job->snapshot) return c->job->snapshot->bytes;
-    if (!backup__ask(c->job, &(struct kv_op){.code = KV_STATFS}, NULL, &data))
+    if (c->cmd->since || c->dir.n) return c->increment.bytes;
+    if (c->cmd->snapshot) return c->cmd->snapshot->bytes;
+    if (!backup__ask(c->cmd, &(struct kv_op){.code = KV_STATFS}, NULL, &data))
         kv_statfs_decode(buf_slice(&data), &statfs);
     return statfs.used.bytes;
 }
@@ -103,7 +103,7 @@ static void resolve_link(struct creation *c, struct backup__member *member)
     put_u32(&row, left);
     put_bytes(&row, buf_slice(member->hard_link ? &member->link : &member->path));
     if (row.n > OMAP_VALUE_MAX)
-        backup__read_failed(c->job, -ENAMETOOLONG, &member->path);
+        backup__read_failed(c->cmd, -ENAMETOOLONG, &member->path);
     else if (left)
         omap_put(c->links, key, buf_slice(&row));
     else
@@ -112,8 +112,8 @@ static void resolve_link(struct creation *c, struct backup__member *member)
 
 static void take_member(struct creation *c, struct backup__member *member)
 {
-    if (member->path.n == 0 && !S_ISDIR(member->attr.mode)) backup__read_failed(c->job, -ENOTDIR, &c->dir);
-    if (c->job->since && !backup__increment_has(&c->increment, buf_slice(&member->path))) return;
+    if (member->path.n == 0 && !S_ISDIR(member->attr.mode)) backup__read_failed(c->cmd, -ENOTDIR, &c->dir);
+    if (c->cmd->since && !backup__increment_has(&c->increment, buf_slice(&member->path))) return;
     if (member->attr.nlink > 1 && !S_ISDIR(member->attr.mode)) resolve_link(c, member);
     buf_append(&c->members, member, sizeof *member);
     *member = (struct backup__member){0};
@@ -122,7 +122,7 @@ static void take_member(struct creation *c, struct backup__member *member)
 /* ---- damaged files ---- */
 
 /* A stream cannot take back a member that it has begun, so the files are read once beforehand. */
-static void find_damaged(struct creation *c) { backup__find_damaged(c->job, c->trees[1], &c->members, c->damaged); }
+static void find_damaged(struct creation *c) { backup__find_damaged(c->cmd, c->trees[1], &c->members, c->damaged); }
 
 static bool is_damaged(const struct creation *c, const struct backup__member *member)
 {
@@ -142,7 +142,7 @@ static void check_members(struct creation *c)
 static void check_increment(struct creation *c)
 {
     struct backup__scan scan;
-    backup__scan_open(&scan, c->job, c->trees[1], &c->dir);
+    backup__scan_open(&scan, c->cmd, c->trees[1], &c->dir);
     for (uint64_t page = 1; backup__drafts_skip(&scan); page = scan.pages) {
         if (scan.pages != page) check_members(c);
         take_member(c, &scan.member);
@@ -151,28 +151,28 @@ static void check_increment(struct creation *c)
     backup__scan_close(&scan);
     omap_free(c->links);
     c->links = omap_new();
-    if (omap_count(c->damaged) && !c->job->err)
-        backup__increment_keep(&c->increment, c->job, c->trees, &c->dir, c->damaged);
+    if (omap_count(c->damaged) && !c->cmd->err)
+        backup__increment_keep(&c->increment, c->cmd, c->trees, &c->dir, c->damaged);
 }
 
 /* An increment does not know what its base has left out. A new ctime makes it try the file again. */
 static void mark_for_next_increment(struct creation *c, struct backup__member *member)
 {
     struct kv_op touch = {.code = KV_SETATTR, .ino = member->attr.ino, .flags = FS_SET_CTIME};
-    int err = backup__call(c->job, &touch, NULL);
+    int err = backup__call(c->cmd, &touch, NULL);
     if (err && err != -ENOENT && err != -ESTALE)
-        backup__warn(c->job,
+        backup__warn(c->cmd,
                      "cannot mark " PATH_FORMAT " for the next increment: %s; make a full backup if its data returns",
                      backup__text(&member->path), err_text(err));
 }
 
 static void leave_out(struct creation *c, struct backup__member *member)
 {
-    c->job->damaged++;
-    if (c->job->err) return;
-    if (c->job->offline) return c->job->offline->left_out(c->job->offline, buf_slice(&member->path));
-    backup__warn(c->job, "left out, because it has lost data: %s", backup__text(&member->path));
-    if (c->job->snapshot && !member->hard_link) mark_for_next_increment(c, member);
+    c->cmd->damaged++;
+    if (c->cmd->err) return;
+    if (c->cmd->offline) return c->cmd->offline->left_out(c->cmd->offline, buf_slice(&member->path));
+    backup__warn(c->cmd, "left out, because it has lost data: %s", backup__text(&member->path));
+    if (c->cmd->snapshot && !member->hard_link) mark_for_next_increment(c, member);
 }
 
 /* ---- writing ---- */
@@ -180,32 +180,32 @@ static void leave_out(struct creation *c, struct backup__member *member)
 static void write_member(struct creation *c, struct backup__member *member)
 {
     struct slice bytes;
-    for (uint64_t left = backup__writer_begin(c->writer, member); left && !c->job->err; left -= bytes.n) {
+    for (uint64_t left = backup__writer_begin(c->writer, member); left && !c->cmd->err; left -= bytes.n) {
         int err = backup__fetch_next(&c->fetch, left, &bytes);
         if (err) {
-            backup__read_failed(c->job, err, &member->path);
+            backup__read_failed(c->cmd, err, &member->path);
             return;
         }
         backup__writer_data(c->writer, bytes);
-        c->job->progress.bytes += bytes.n;
+        c->cmd->progress.bytes += bytes.n;
     }
     backup__writer_end(c->writer, member);
-    c->job->progress.entries++;
+    c->cmd->progress.entries++;
 }
 
 static void write_members(struct creation *c)
 {
     struct backup__member *members = (struct backup__member *)c->members.p;
     size_t count = c->members.n / sizeof *members;
-    if (c->job->archive.skip_damaged && !c->job->since) find_damaged(c);
+    if (c->cmd->archive.skip_damaged && !c->cmd->since) find_damaged(c);
     for (size_t i = 0; i < count; i++)
         if (!is_damaged(c, &members[i])) backup__fetch_add(&c->fetch, buf_slice(&members[i].ranges));
     for (size_t i = 0; i < count; i++) {
         if (S_ISSOCK(members[i].attr.mode))
-            c->job->archive.sockets++;
+            c->cmd->archive.sockets++;
         else if (is_damaged(c, &members[i]))
             leave_out(c, &members[i]);
-        else if (!c->job->err)
+        else if (!c->cmd->err)
             write_member(c, &members[i]);
         backup__member_free(&members[i]);
     }
@@ -216,7 +216,7 @@ static void write_removals(struct creation *c)
 {
     struct slice list = buf_slice(&c->increment.removed);
     struct backup__member member = {
-        .attr = {.mode = S_IFREG | S_IRUSR | S_IWUSR, .size = list.n, .mtime = c->job->snapshot->time}};
+        .attr = {.mode = S_IFREG | S_IRUSR | S_IWUSR, .size = list.n, .mtime = c->cmd->snapshot->time}};
     put_bytes(&member.path, slice_str(INCREMENT_LIST_NAME));
     if (list.n) buf_append(&member.ranges, &(struct kv_file_range){.len = list.n}, sizeof(struct kv_file_range));
     if (backup__writer_begin(c->writer, &member)) backup__writer_data(c->writer, list);
@@ -224,35 +224,35 @@ static void write_removals(struct creation *c)
     backup__member_free(&member);
 }
 
-static void pass_warning(void *job, const char *text) { backup__warn(job, "%s", text); }
+static void pass_warning(void *cmd, const char *text) { backup__warn(cmd, "%s", text); }
 
 static void warn_of_kept_pages(struct creation *c)
 {
     SCOPED_BUF list = {0};
-    backup__list_kept_pages(c->job, buf_slice(&c->dir), &list);
-    kv_kept_explain(buf_slice(&list), "this backup", pass_warning, c->job);
+    backup__list_kept_pages(c->cmd, buf_slice(&c->dir), &list);
+    kv_kept_explain(buf_slice(&list), "this backup", pass_warning, c->cmd);
 }
 
-static bool is_in_unfinished_volume(struct backup_job *job, const struct backup__member *top)
+static bool is_in_unfinished_volume(struct backup_cmd *cmd, const struct backup__member *top)
 {
-    const uint64_t tag = job->snapshot ? fs_snapshot_tag(job->snapshot->id) : 0;
+    const uint64_t tag = cmd->snapshot ? fs_snapshot_tag(cmd->snapshot->id) : 0;
     struct fs_volume_settings around;
-    if (backup__member_is_volume(top) || !backup__settings_of(job, top->attr.ino | tag, &around)) return false;
+    if (backup__member_is_volume(top) || !backup__settings_of(cmd, top->attr.ino | tag, &around)) return false;
     const struct fs_attr root = {.ino = around.volume.id, .mode = S_IFDIR, .has_xattr = true};
-    return job->snapshot ? backup_unfinished(job, job->snapshot, &root) != 0 : around.volume.unfinished;
+    return cmd->snapshot ? backup_unfinished(cmd, cmd->snapshot, &root) != 0 : around.volume.unfinished;
 }
 
 static void describe_top(struct creation *c, struct backup__member *top)
 {
     SCOPED_BUF time = {0}, origin = {0};
-    buf_printf(&time, "%" PRIu64, c->job->archive.time_s);
+    buf_printf(&time, "%" PRIu64, c->cmd->archive.time_s);
     backup__member_add_xattr(top, slice_str(TIME_XATTR), buf_slice(&time));
     backup__put_identity(&origin, &top->attr);
     struct slice path = buf_slice(&c->dir), former = path;
     const bool is_deleted = slice_starts_with(kv_path_next(&former), slice_str(KV_DELETED_VOLUME));
     backup__put_absolute(&origin, is_deleted ? former : path, slice_str(""));
     backup__member_add_xattr(top, slice_str(ORIGIN_XATTR), buf_slice(&origin));
-    if (is_in_unfinished_volume(c->job, top))
+    if (is_in_unfinished_volume(c->cmd, top))
         backup__member_add_xattr(top, slice_str(IN_UNFINISHED_XATTR), slice_str("1"));
 }
 
@@ -261,10 +261,10 @@ static void describe_excluded(struct creation *c, struct backup__member *volume)
 {
     if (volume->attr.size) backup__member_add_xattr(volume, slice_str(EMPTIED_XATTR), slice_str("1"));
     if (volume->path.n)
-        backup__warn(c->job, "the volume " PATH_FORMAT " is empty in this backup, because snapshots leave it out",
+        backup__warn(c->cmd, "the volume " PATH_FORMAT " is empty in this backup, because snapshots leave it out",
                      backup__text(&volume->path));
     else
-        backup_fail(c->job, -ENODATA,
+        backup_fail(c->cmd, -ENODATA,
                     "no snapshot has the files of the volume '/%.400s'; back it up without --snapshot",
                     backup__text(&c->dir));
 }
@@ -273,20 +273,20 @@ static void write_tree(struct creation *c, int fd, bool compress)
 {
     struct backup__scan scan;
     warn_of_kept_pages(c);
-    c->job->progress.total_bytes = estimate_size(c);
-    c->writer = backup__writer_open(c->job, fd, compress);
-    if (c->job->since && c->job->archive.skip_damaged) check_increment(c);
-    if (c->job->since) write_removals(c);
-    backup__scan_open(&scan, c->job, c->trees[1], &c->dir);
+    c->cmd->progress.total_bytes = estimate_size(c);
+    c->writer = backup__writer_open(c->cmd, fd, compress);
+    if (c->cmd->since && c->cmd->archive.skip_damaged) check_increment(c);
+    if (c->cmd->since) write_removals(c);
+    backup__scan_open(&scan, c->cmd, c->trees[1], &c->dir);
     for (uint64_t page = 1; backup__drafts_skip(&scan); page = scan.pages) {
         if (scan.pages != page) write_members(c);
-        if (backup__member_is_unscheduled(&scan.member)) backup__warn_of_omitted(c->job, &scan.member.path);
-        backup__quotas_describe(c->job, &scan.member);
-        if (c->job->snapshot && backup__member_is_excluded(&scan.member)) describe_excluded(c, &scan.member);
-        backup__compression_describe(c->job, &scan.member);
+        if (backup__member_is_unscheduled(&scan.member)) backup__warn_of_omitted(c->cmd, &scan.member.path);
+        backup__quotas_describe(c->cmd, &scan.member);
+        if (c->cmd->snapshot && backup__member_is_excluded(&scan.member)) describe_excluded(c, &scan.member);
+        backup__compression_describe(c->cmd, &scan.member);
         if (!scan.member.path.n) describe_top(c, &scan.member);
         if (backup__member_is_unfinished(&scan.member))
-            backup__warn_of_unfinished(c->job, scan.member.path.n ? &scan.member.path : &c->dir);
+            backup__warn_of_unfinished(c->cmd, scan.member.path.n ? &scan.member.path : &c->dir);
         take_member(c, &scan.member);
     }
     write_members(c);
@@ -294,12 +294,12 @@ static void write_tree(struct creation *c, int fd, bool compress)
     backup__writer_close(c->writer);
 }
 
-int backup_create(struct backup_job *job, const char *dir, int fd, bool compress)
+int backup_create(struct backup_cmd *cmd, const char *dir, int fd, bool compress)
 {
-    if (backup__libarchive_load(job)) return job->err;
-    struct creation c = {.job = job, .links = omap_new(), .damaged = omap_new(), .fetch.job = job};
-    job->action = "back up";
-    if (backup__path_argument(job, dir, &c.dir) == 0 && open_trees(&c) == 0) write_tree(&c, fd, compress);
+    if (backup__libarchive_load(cmd)) return cmd->err;
+    struct creation c = {.cmd = cmd, .links = omap_new(), .damaged = omap_new(), .fetch.cmd = cmd};
+    cmd->action = "back up";
+    if (backup__path_argument(cmd, dir, &c.dir) == 0 && open_trees(&c) == 0) write_tree(&c, fd, compress);
     backup__fetch_free(&c.fetch);
     backup__increment_free(&c.increment);
     backup__picks_free(&c.picks);
@@ -307,5 +307,5 @@ int backup_create(struct backup_job *job, const char *dir, int fd, bool compress
     omap_free(c.damaged);
     buf_free(&c.members);
     buf_free(&c.dir);
-    return job->err;
+    return cmd->err;
 }

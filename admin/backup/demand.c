@@ -65,13 +65,13 @@ static bool is_in_parity_volume(const struct backup__demand *d, struct slice pat
 static void add_member(struct backup__demand *d, struct backup__reader *reader)
 {
     const struct backup__member *member = &reader->member;
-    bool is_backup = reader->job->archive.index != 0;
+    bool is_backup = reader->cmd->archive.index != 0;
     if (is_backup && member->path.n == 0) d->had_compression = backup__member_has_xattr(member, COMPRESSION_XATTR);
     uint64_t bytes = measure_data(d, reader);
     if (is_backup && backup__member_has_parity(member)) backup__paths_add(d->parity_volumes, buf_slice(&member->path));
     if (is_in_parity_volume(d, buf_slice(&member->path))) d->marked += bytes;
     const bool may_be_replaced = d->has_increments || !is_backup;
-    if (reader->job->restore.before_replacing && member->path.n && !member->hard_link)
+    if (reader->cmd->restore.before_replacing && member->path.n && !member->hard_link)
         count_file(d, buf_slice(&member->path), may_be_replaced);
     if (may_be_replaced && bytes < SMALL_BYTES && omap_count(d->files) >= PATHS_MAX) bytes = 0;
     if (may_be_replaced) replace_file(d, buf_slice(&member->path), bytes);
@@ -79,21 +79,21 @@ static void add_member(struct backup__demand *d, struct backup__reader *reader)
     d->peak = max_u64(d->peak, d->bytes);
 }
 
-int backup__demand_add(struct backup__demand *d, struct backup_job *job, int fd)
+int backup__demand_add(struct backup__demand *d, struct backup_cmd *cmd, int fd)
 {
     struct backup__reader reader;
     if (!d->files) d->files = omap_new();
     if (!d->names) d->names = omap_new();
     if (!d->parity_volumes) d->parity_volumes = omap_new();
-    job->progress.verifying = true;
-    backup__reader_open(&reader, job, fd);
-    if (job->archive.base_id && backup__reader_next(&reader)) subtract_removals(d, &reader);
+    cmd->progress.verifying = true;
+    backup__reader_open(&reader, cmd, fd);
+    if (cmd->archive.base_id && backup__reader_next(&reader)) subtract_removals(d, &reader);
     while (backup__reader_next(&reader)) {
         if (d->observer) d->observer->see(d->observer, &reader);
         if (!reader.repeated) add_member(d, &reader);
     }
     backup__reader_close(&reader);
-    return job->err;
+    return cmd->err;
 }
 
 void backup__demand_free(struct backup__demand *d)

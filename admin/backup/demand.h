@@ -30,8 +30,8 @@ struct backup__demand {
     struct buf plain, stored, table;
 };
 
-/* Reads a whole archive. Returns job->err. */
-int backup__demand_add(struct backup__demand *demand, struct backup_job *job, int fd);
+/* Reads a whole archive. Returns cmd->err. */
+int backup__demand_add(struct backup__demand *demand, struct backup_cmd *cmd, int fd);
 /* The results stay valid. */
 void backup__demand_free(struct backup__demand *demand);
 

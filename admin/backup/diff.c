@@ -7,7 +7,7 @@
 #include "admin/backup/changes.h"
 
 struct comparison {
-    struct backup_job *job;
+    struct backup_cmd *cmd;
     struct backup__tree trees[2];
     struct buf start;
     struct slice scanned; /* the path of the current scan, below the start */
@@ -29,11 +29,11 @@ static bool is_same(const struct backup__member *older, const struct backup__mem
 static bool starts_in_omitted(const struct comparison *c)
 {
     bool found = false;
-    for (struct slice above = buf_slice(&c->start); c->job->snapshot && !found && above.n;) {
+    for (struct slice above = buf_slice(&c->start); c->cmd->snapshot && !found && above.n;) {
         struct backup__member dir = {0};
         kv_path_last(&above);
-        found = above.n && backup__scan_top(c->job, c->trees[0], above, &dir) == 0 &&
-                backup__tree_omits(c->job, c->trees[1], &dir);
+        found = above.n && backup__scan_top(c->cmd, c->trees[0], above, &dir) == 0 &&
+                backup__tree_omits(c->cmd, c->trees[1], &dir);
         backup__member_free(&dir);
     }
     return found;
@@ -65,7 +65,7 @@ static void scan_below(struct comparison *c, enum backup_difference kind, struct
     SCOPED_BUF path = backup__joined(buf_slice(&c->start), below);
     c->scanned = below;
     if (kind != BACKUP_CHANGED) trees[kind == BACKUP_REMOVED].picks = &nothing;
-    backup__scan_both(c->job, trees, SPARES_OLDER, &path, compare, c);
+    backup__scan_both(c->cmd, trees, SPARES_OLDER, &path, compare, c);
 }
 
 /* ---- using the history ---- */
@@ -86,20 +86,20 @@ static void report_change(struct comparison *c, const struct backup__change *cha
 static int report_changes(struct comparison *c)
 {
     struct buf changes = {0};
-    int err = backup__changes_fetch(c->job, c->trees, &c->start, 0, UINT64_MAX, &changes);
-    for (size_t at = 0; !err && !c->job->err && at < changes.n; at += sizeof(struct backup__change))
+    int err = backup__changes_fetch(c->cmd, c->trees, &c->start, 0, UINT64_MAX, &changes);
+    for (size_t at = 0; !err && !c->cmd->err && at < changes.n; at += sizeof(struct backup__change))
         report_change(c, (struct backup__change *)(changes.p + at));
     backup__changes_free(&changes);
     return err;
 }
 
-int backup_diff(struct backup_job *job, const char *dir, backup_diff_fn *report, void *ctx)
+int backup_diff(struct backup_cmd *cmd, const char *dir, backup_diff_fn *report, void *ctx)
 {
-    struct comparison c = {.job = job, .report = report, .ctx = ctx};
-    job->action = "compare";
-    int err = backup__path_argument(job, dir, &c.start);
-    if (!err) err = backup__tree_open(job, job->since, &c.trees[0]);
-    if (!err) err = backup__tree_open(job, job->snapshot, &c.trees[1]);
+    struct comparison c = {.cmd = cmd, .report = report, .ctx = ctx};
+    cmd->action = "compare";
+    int err = backup__path_argument(cmd, dir, &c.start);
+    if (!err) err = backup__tree_open(cmd, cmd->since, &c.trees[0]);
+    if (!err) err = backup__tree_open(cmd, cmd->snapshot, &c.trees[1]);
     c.trees[0].optional = c.trees[1].optional = true;
     if (!err) {
         err = report_changes(&c);
@@ -108,7 +108,7 @@ int backup_diff(struct backup_job *job, const char *dir, backup_diff_fn *report,
             err = 0;
         }
     }
-    if (err) backup__read_failed(job, err, &c.start);
+    if (err) backup__read_failed(cmd, err, &c.start);
     buf_free(&c.start);
-    return job->err;
+    return cmd->err;
 }

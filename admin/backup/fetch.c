@@ -11,7 +11,7 @@ void backup__fetch_add(struct backup__fetch *f, struct slice ranges)
 
 static void start_request(struct backup__fetch *f)
 {
-    struct kv_op op = {.code = KV_SNAPSHOT_READ, .off = f->session, .off2 = f->job->archive.index};
+    struct kv_op op = {.code = KV_SNAPSHOT_READ, .off = f->session, .off2 = f->cmd->archive.index};
     SCOPED_BUF ranges = {0};
     for (unsigned n = 0; n < KV_SNAPSHOT_RANGES_MAX && op.len < REQUEST_BYTES && f->requested < f->queue.n; n++) {
         struct kv_file_range *next = (struct kv_file_range *)(f->queue.p + f->requested);
@@ -23,7 +23,7 @@ static void start_request(struct backup__fetch *f)
         if (next->len == 0) f->requested += sizeof *next;
     }
     op.data = buf_slice(&ranges);
-    kv_request_start(&f->window[f->started++ % FETCH_WINDOW], backup__waiter(f->job), &op);
+    kv_request_start(&f->window[f->started++ % FETCH_WINDOW], backup__waiter(f->cmd), &op);
 }
 
 int backup__fetch_next(struct backup__fetch *f, uint64_t max, struct slice *out)

@@ -2,13 +2,13 @@
 #ifndef QFS_BACKUP_FETCH_H
 #define QFS_BACKUP_FETCH_H
 
-#include "admin/backup/job.h"
+#include "admin/backup/cmd.h"
 
 enum { FETCH_WINDOW = 6 };
 
-/* The caller sets job and session, and zeroes the rest. */
+/* The caller sets cmd and session, and zeroes the rest. */
 struct backup__fetch {
-    struct backup_job *job;
+    struct backup_cmd *cmd;
     uint64_t session;
     struct buf queue; /* struct kv_file_range */
     size_t requested; /* bytes of the queue */

@@ -119,19 +119,19 @@ static void compare(void *ctx, struct backup__pair *pair)
     if (!S_ISDIR(newer->attr.mode) && newer->attr.nlink > 1) add_number(plan->linked, newer->attr.ino);
 }
 
-int backup__increment_plan(struct backup__increment *plan, struct backup_job *job, const struct backup__tree trees[2],
+int backup__increment_plan(struct backup__increment *plan, struct backup_cmd *cmd, const struct backup__tree trees[2],
                            struct buf *dir)
 {
     *plan = (struct backup__increment){.paths = omap_new(), .linked = omap_new()};
     backup__paths_add(plan->paths, slice_str(""));
     /* The first pass may have passed other names of a file before it found the new one. */
-    if (backup__scan_both(job, trees, SPARES_OLDER, dir, compare, plan) == 0 && omap_count(plan->linked)) {
+    if (backup__scan_both(cmd, trees, SPARES_OLDER, dir, compare, plan) == 0 && omap_count(plan->linked)) {
         plan->removed.n = plan->bytes = 0;
         plan->replacing = false;
-        backup__scan_both(job, trees, SPARES_OLDER, dir, compare, plan);
+        backup__scan_both(cmd, trees, SPARES_OLDER, dir, compare, plan);
     }
     backup__list_reverse(&plan->removed);
-    return job->err;
+    return cmd->err;
 }
 
 /* ---- the older versions of damaged files ---- */
@@ -166,12 +166,12 @@ static void list_kept(void *ctx, struct backup__pair *pair)
     backup__list_add(&k->list, KEPT_AS, buf_slice(&newer->path));
 }
 
-void backup__increment_keep(struct backup__increment *plan, struct backup_job *job, const struct backup__tree trees[2],
+void backup__increment_keep(struct backup__increment *plan, struct backup_cmd *cmd, const struct backup__tree trees[2],
                             struct buf *dir, const struct omap *damaged)
 {
     struct keeping k = {.damaged = damaged, .paths = omap_new()};
-    if (backup__scan_both(job, trees, SPARES_OLDER, dir, note_older_path, &k) == 0)
-        backup__scan_both(job, trees, SPARES_OLDER, dir, list_kept, &k);
+    if (backup__scan_both(cmd, trees, SPARES_OLDER, dir, note_older_path, &k) == 0)
+        backup__scan_both(cmd, trees, SPARES_OLDER, dir, list_kept, &k);
     put_bytes(&k.list, buf_slice(&plan->removed));
     buf_free(&plan->removed);
     plan->removed = k.list;

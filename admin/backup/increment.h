@@ -34,11 +34,11 @@ struct omap *backup__removed_directories(struct slice list);
 
 /* ---- planning ---- */
 
-/* Compares the older and the newer tree. Returns job->err. */
-int backup__increment_plan(struct backup__increment *plan, struct backup_job *job, const struct backup__tree trees[2],
+/* Compares the older and the newer tree. Returns cmd->err. */
+int backup__increment_plan(struct backup__increment *plan, struct backup_cmd *cmd, const struct backup__tree trees[2],
                            struct buf *dir);
 /* Adds the older versions of the files whose inode numbers are in `damaged` to the list. */
-void backup__increment_keep(struct backup__increment *plan, struct backup_job *job, const struct backup__tree trees[2],
+void backup__increment_keep(struct backup__increment *plan, struct backup_cmd *cmd, const struct backup__tree trees[2],
                             struct buf *dir, const struct omap *damaged);
 bool backup__increment_has(const struct backup__increment *plan, struct slice path);
 void backup__increment_free(struct backup__increment *plan);

@@ -5,10 +5,10 @@
 #ifndef QFS_BACKUP_LEFTOVERS_H
 #define QFS_BACKUP_LEFTOVERS_H
 
-#include "admin/backup/job.h"
+#include "admin/backup/cmd.h"
 #include "admin/hold/hold.h"
 
-/* The job has failed, and still holds the volume at `key`. Nothing reports a failure of this call. */
-void backup__leftovers_record(const struct backup_job *failed, struct holds *holds, uint64_t volume, struct buf *key);
+/* The command has failed, and still holds the volume at `key`. Nothing reports a failure of this call. */
+void backup__leftovers_record(const struct backup_cmd *failed, struct holds *holds, uint64_t volume, struct buf *key);
 
 #endif

@@ -13,7 +13,7 @@ struct backup__mark {
 #define MARK_CREATED " created"
 #define MARK_LENT    " lent"
 /* `tag` is that of the snapshot which has the directory, or 0. */
-struct backup__mark backup__read_mark(struct backup_job *job, uint64_t tag, const struct fs_attr *dir);
+struct backup__mark backup__read_mark(struct backup_cmd *cmd, uint64_t tag, const struct fs_attr *dir);
 /* Returns whether the mark fits beside the attributes of the member. */
 bool backup__has_room_for_mark(const struct backup__member *member);
 

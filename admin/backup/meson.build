@@ -19,7 +19,7 @@ backup_sources = files(
   'drafts.c',
   'fetch.c',
   'increment.c',
-  'job.c',
+  'cmd.c',
   'leftovers.c',
   'marks.c',
   'old_directories.c',

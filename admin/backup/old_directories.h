@@ -6,7 +6,7 @@
 #ifndef QFS_BACKUP_OLD_DIRECTORIES_H
 #define QFS_BACKUP_OLD_DIRECTORIES_H
 
-#include "admin/backup/job.h"
+#include "admin/backup/cmd.h"
 
 /* It starts zeroed. */
 struct backup__old_directories {

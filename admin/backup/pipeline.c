@@ -76,12 +76,12 @@ struct change {
     size_t bytes;
 };
 
-int backup__restore_failed(struct backup_job *job, int err, const char *path)
+int backup__restore_failed(struct backup_cmd *cmd, int err, const char *path)
 {
     const char *cause = err_text(err);
     if (err == QE_MISMATCH)
         return backup_fail(
-            job, -EBUSY,
+            cmd, -EBUSY,
             PATH_FORMAT " has changed since the present state was saved; stop the programs that write there", path);
     if (err == -ETXTBSY)
         cause = "a program has just locked it; stop that program (see `quorumfs locks`), or add --force";
@@ -97,13 +97,13 @@ int backup__restore_failed(struct backup_job *job, int err, const char *path)
     if (err == -EDQUOT)
         cause = "Disk quota exceeded; free space, or raise the limit that `quorumfs quota list` shows, with "
                 "`quorumfs quota set` or `quorumfs volume set`";
-    if ((err == -EEXIST || err == -ENOTEMPTY) && job->snapshot) cause = "another program has created files there";
-    if (err == -EIO && job->snapshot)
+    if ((err == -EEXIST || err == -ENOTEMPTY) && cmd->snapshot) cause = "another program has created files there";
+    if (err == -EIO && cmd->snapshot)
         cause = "its data has to be copied across the border of a volume with parity, but is unreadable; see "
                 "`quorumfs status`, or restore the other paths by name";
-    if (err == -EXDEV && job->snapshot) cause = "a volume has been created or deleted there meanwhile";
-    if (err == -ESTALE && job->snapshot) cause = "the snapshot has been deleted";
-    return backup_fail(job, err, "cannot restore " PATH_FORMAT ": %s", path[0] ? path : ".", cause);
+    if (err == -EXDEV && cmd->snapshot) cause = "a volume has been created or deleted there meanwhile";
+    if (err == -ESTALE && cmd->snapshot) cause = "the snapshot has been deleted";
+    return backup_fail(cmd, err, "cannot restore " PATH_FORMAT ": %s", path[0] ? path : ".", cause);
 }
 
 /* ---- inodes ---- */
@@ -202,7 +202,7 @@ static void transmit(struct change *change, const struct kv_op *op)
     if (change->source) *(own->code == KV_LINK ? &own->ino : &own->ino2) = change->source->ino;
     list_remove(&change->link);
     list_push_back(&inode->pipeline->sent, &change->link);
-    kv_call_patiently(inode->pipeline->job->kv, &change->call, inode->pipeline->job->timeout_ms);
+    kv_call_patiently(inode->pipeline->cmd->kv, &change->call, inode->pipeline->cmd->timeout_ms);
     buf_free(&change->encoded);
 }
 
@@ -245,7 +245,7 @@ static void wake(struct backup__inode *obstacle)
     for (struct list *at = obstacle->parked.next, *next; at != &obstacle->parked; at = next) {
         struct change *change = container_of(at, struct change, waiting);
         next = at->next;
-        if (obstacle->pipeline->job->err || obstacle_of(change) == obstacle) continue;
+        if (obstacle->pipeline->cmd->err || obstacle_of(change) == obstacle) continue;
         list_remove(at);
         send_or_park(change, NULL);
     }
@@ -261,7 +261,7 @@ static void submit(struct change model, const struct kv_op *op)
 {
     struct backup__inode *inode = model.inode;
     struct backup__pipeline *p = inode->pipeline;
-    if (p->job->err) return;
+    if (p->cmd->err) return;
     check(model.order != AT_ONCE || inode->ino);
     struct change *change = xmalloc(sizeof *change);
     *change = model;
@@ -317,13 +317,13 @@ void backup__inode_reset(struct backup__inode *inode, uint32_t mode)
     drop_inherited(inode, S_ISDIR(mode) || S_ISREG(mode), true, IN_TURN);
 }
 
-static struct kv_op displace_op(const struct backup_job *job, struct slice name, const struct backup__saved *saved)
+static struct kv_op displace_op(const struct backup_cmd *cmd, struct slice name, const struct backup__saved *saved)
 {
     return (struct kv_op){.code = KV_DISPLACE,
                           .name = name,
                           .off = saved->ino,
                           .off2 = saved->version,
-                          .flags = job->copy.despite_locks ? KV_DESPITE_LOCKS : 0};
+                          .flags = cmd->copy.despite_locks ? KV_DESPITE_LOCKS : 0};
 }
 
 static void give_name(struct backup__inode *file)
@@ -333,7 +333,7 @@ static void give_name(struct backup__inode *file)
     struct kv_op op = {.code = KV_LINK, .ino = file->ino, .name = buf_slice(&file->name)};
     if (file->replaces) {
         snprintf(temporary, sizeof temporary, TEMPORARY_FORMAT, file->ino);
-        op = displace_op(file->pipeline->job, op.name, &file->replaced);
+        op = displace_op(file->pipeline->cmd, op.name, &file->replaced);
         op.ino2 = file->ino;
         op.name2 = slice_str(temporary);
     }
@@ -347,13 +347,13 @@ static void give_name(struct backup__inode *file)
 /* Sends what no longer has to wait. */
 static void advance(struct backup__inode *inode)
 {
-    while (!list_empty(&inode->waiting) && !inode->pipeline->job->err) {
+    while (!list_empty(&inode->waiting) && !inode->pipeline->cmd->err) {
         struct change *change = container_of(inode->waiting.next, struct change, waiting);
         if (!may_send(inode, change->order)) return;
         list_remove(&change->waiting);
         take_turn(change, NULL);
     }
-    if (inode->parent && inode->ended && may_send(inode, WHEN_QUIET) && !inode->pipeline->job->err) give_name(inode);
+    if (inode->parent && inode->ended && may_send(inode, WHEN_QUIET) && !inode->pipeline->cmd->err) give_name(inode);
 }
 
 /* ---- replies ---- */
@@ -363,7 +363,7 @@ static void on_number(const struct change *change, const struct fs_attr *attr)
     struct backup__inode *inode = change->entry;
     const enum kv_code code = change->call.op.code;
     if (inode->kind == DIRECTORY && !S_ISDIR(attr->mode))
-        return (void)backup__restore_failed(inode->pipeline->job, -ENOTDIR, inode->path);
+        return (void)backup__restore_failed(inode->pipeline->cmd, -ENOTDIR, inode->path);
     inode->ino = attr->ino;
     if (!inode->described) {
         inode->described = true;
@@ -392,7 +392,7 @@ static void on_copied(struct backup__inode *inode, struct kv_op rest, uint64_t c
     inode->busy = false;
     rest.off2 = rest.off += copied;
     rest.len -= copied;
-    if (rest.len && !copied) backup__restore_failed(inode->pipeline->job, QE_FRAME, inode->path);
+    if (rest.len && !copied) backup__restore_failed(inode->pipeline->cmd, QE_FRAME, inode->path);
     if (rest.len) submit((struct change){.inode = inode, .order = AT_ONCE}, &rest);
 }
 
@@ -440,7 +440,7 @@ static void on_seek(struct backup__inode *file, bool is_end, const struct kv_rep
 
 static void on_read(struct backup__inode *file, const struct kv_op *read, struct slice data)
 {
-    if (data.n != read->len) return (void)backup__restore_failed(file->pipeline->job, -EIO, file->path);
+    if (data.n != read->len) return (void)backup__restore_failed(file->pipeline->cmd, -EIO, file->path);
     submit_at_once(file, (struct kv_op){.code = KV_WRITE, .off = read->off, .data = data});
     file->copy.reads--;
     end_byte_copy_if_done(file);
@@ -518,35 +518,35 @@ static void on_reply(struct kv_call *call, const struct kv_reply *reply)
 {
     struct change *change = call->arg;
     struct backup__inode *subject = change->entry ? change->entry : change->inode;
-    struct backup_job *job = subject->pipeline->job;
+    struct backup_cmd *cmd = subject->pipeline->cmd;
     const int err = reply->status < 0 && !is_harmless(change, reply->status) ? reply->status : 0;
     if (err && subject->purpose != PIPELINE_RESTORES)
-        backup_fail(job, err, "cannot delete the files in " PATH_FORMAT ": %s", subject->path, err_text(err));
-    if (err) backup__restore_failed(job, err, subject->path);
+        backup_fail(cmd, err, "cannot delete the files in " PATH_FORMAT ": %s", subject->path, err_text(err));
+    if (err) backup__restore_failed(cmd, err, subject->path);
     change->inode->in_flight--;
-    if (!job->err) follow_up(change, reply);
+    if (!cmd->err) follow_up(change, reply);
     advance(change->inode);
-    job->changed |= reply->status != -EROFS && kv_is_change(call->op.code);
+    cmd->changed |= reply->status != -EROFS && kv_is_change(call->op.code);
     free_change(change);
-    io_loop_stop(job->loop);
+    io_loop_stop(cmd->loop);
 }
 
 /* ---- submitting ---- */
 
-static void pace(struct backup_job *job, uint64_t bytes)
+static void pace(struct backup_cmd *cmd, uint64_t bytes)
 {
-    if (bytes > job->unpaced_bytes) job->unpaced_bytes = backup__await_coding(job);
-    job->unpaced_bytes -= min_u64(job->unpaced_bytes, bytes);
+    if (bytes > cmd->unpaced_bytes) cmd->unpaced_bytes = backup__await_coding(cmd);
+    cmd->unpaced_bytes -= min_u64(cmd->unpaced_bytes, bytes);
 }
 
 /* Changes that wait for a copy also count as unanswered bytes, so one read is always allowed. */
 static void start_reads(struct backup__pipeline *p)
 {
-    while (!list_empty(&p->byte_copies) && (p->unanswered.bytes < BYTES_MAX || list_empty(&p->sent)) && !p->job->err) {
+    while (!list_empty(&p->byte_copies) && (p->unanswered.bytes < BYTES_MAX || list_empty(&p->sent)) && !p->cmd->err) {
         struct backup__inode *file = container_of(p->byte_copies.next, struct backup__inode, copy.link);
         struct byte_copy *b = &file->copy;
         const uint64_t len = min_u64(b->data_end - b->off, RESTORE_WRITE_BYTES);
-        pace(p->job, len);
+        pace(p->cmd, len);
         submit_at_once(file, (struct kv_op){.code = KV_READ, .ino = b->source, .off = b->off, .len = len});
         b->reads++;
         b->off += len;
@@ -561,18 +561,18 @@ static void start_reads(struct backup__pipeline *p)
 static void wait_for(struct backup__pipeline *p, size_t changes)
 {
     p->gathers = false;
-    while (!list_empty(&p->gathered) && !p->job->err)
+    while (!list_empty(&p->gathered) && !p->cmd->err)
         transmit(container_of(p->gathered.next, struct change, link), NULL);
-    for (start_reads(p); (p->unanswered.files > changes || p->unanswered.bytes >= BYTES_MAX) && !p->job->err;
+    for (start_reads(p); (p->unanswered.files > changes || p->unanswered.bytes >= BYTES_MAX) && !p->cmd->err;
          start_reads(p))
-        io_loop_run(p->job->loop);
+        io_loop_run(p->cmd->loop);
 }
 
 static void admit(struct change model, const struct kv_op *op)
 {
     struct backup__pipeline *p = model.inode->pipeline;
-    if (op->data.n + op->name.n + op->name2.n > KV_DATA_MAX) backup__restore_failed(p->job, -E2BIG, model.inode->path);
-    pace(p->job, op->data.n);
+    if (op->data.n + op->name.n + op->name2.n > KV_DATA_MAX) backup__restore_failed(p->cmd, -E2BIG, model.inode->path);
+    pace(p->cmd, op->data.n);
     if (p->unanswered.files >= CHANGES_MAX || p->unanswered.bytes >= BYTES_MAX)
         wait_for(p, p->gathers ? CHANGES_MAX / 2 : CHANGES_MAX - 1);
     submit(model, op);
@@ -609,7 +609,7 @@ void backup__file_relink(struct backup__inode *parent, struct backup__inode *sou
 {
     char temporary[TEMPORARY_BYTES];
     struct backup__inode *file = backup__inode_existing(parent->pipeline, replaces->ino, path);
-    struct kv_op op = displace_op(parent->pipeline->job, name, replaces);
+    struct kv_op op = displace_op(parent->pipeline->cmd, name, replaces);
     snprintf(temporary, sizeof temporary, TEMPORARY_FORMAT, replaces->ino);
     op.name2 = slice_str(temporary);
     admit((struct change){.inode = parent, .entry = file, .source = source}, &op);
@@ -621,7 +621,7 @@ struct backup__inode *backup__inode_find(struct backup__inode *parent, struct sl
     const struct backup__path_key key = backup__key_of(path);
     struct backup__inode *inode = tracked_at(parent->pipeline, &key);
     if (inode && inode->kind == NO_DIRECTORY && wanted != BACKUP_ANY_TYPE)
-        backup__restore_failed(parent->pipeline->job, -ENOTDIR, inode->path);
+        backup__restore_failed(parent->pipeline->cmd, -ENOTDIR, inode->path);
     if (inode && inode->kind == UNKNOWN_TYPE && wanted != BACKUP_ANY_TYPE) inode = NULL;
     if (inode && inode->kind != REMOVED) return backup__inode_hold(inode);
     inode = new_entry(parent->pipeline, path, wanted == BACKUP_ANY_TYPE ? UNKNOWN_TYPE : DIRECTORY);
@@ -676,7 +676,7 @@ void backup__file_remove(struct backup__inode *parent, struct slice name, struct
                          const struct backup__saved *saved)
 {
     struct backup__inode *file = backup__inode_existing(parent->pipeline, saved->ino, path);
-    const struct kv_op op = displace_op(file->pipeline->job, name, saved);
+    const struct kv_op op = displace_op(file->pipeline->cmd, name, saved);
     admit((struct change){.inode = parent, .entry = file}, &op);
     backup__inode_release(file);
 }
@@ -740,10 +740,10 @@ void backup__inode_restore(struct backup__inode *inode, const struct backup__mem
 
 /* ---- the pipeline ---- */
 
-void backup__pipeline_init(struct backup__pipeline *p, struct backup_job *job, bool tracks_paths)
+void backup__pipeline_init(struct backup__pipeline *p, struct backup_cmd *cmd, bool tracks_paths)
 {
-    *p = (struct backup__pipeline){.job = job, .paths = tracks_paths ? omap_new() : NULL};
-    job->unpaced_bytes = BACKUP_CODING_STEP;
+    *p = (struct backup__pipeline){.cmd = cmd, .paths = tracks_paths ? omap_new() : NULL};
+    cmd->unpaced_bytes = BACKUP_CODING_STEP;
     list_init(&p->sent);
     list_init(&p->held);
     list_init(&p->gathered);
@@ -755,13 +755,13 @@ void backup__pipeline_gather(struct backup__pipeline *p) { p->gathers = true; }
 int backup__pipeline_drain(struct backup__pipeline *p)
 {
     wait_for(p, 0);
-    while (!list_empty(&p->sent)) kv_cancel(p->job->kv, &container_of(p->sent.prev, struct change, link)->call);
+    while (!list_empty(&p->sent)) kv_cancel(p->cmd->kv, &container_of(p->sent.prev, struct change, link)->call);
     for (struct list *link; (link = list_pop_front(&p->held));) free_change(container_of(link, struct change, link));
     for (struct list *link; (link = list_pop_front(&p->gathered));)
         free_change(container_of(link, struct change, link));
     for (struct list *link; (link = list_pop_front(&p->byte_copies));)
         backup__inode_release(container_of(link, struct backup__inode, copy.link));
-    return p->job->err;
+    return p->cmd->err;
 }
 
 void backup__pipeline_finish(struct backup__pipeline *p)

@@ -1,7 +1,7 @@
 /* pipeline.h - sends the changes of a restore without waiting for each reply.
  *
  * A change can be submitted for an inode that is still being created. It is sent when the inode's number is known, and
- * the changes of one inode keep their order. The first failure goes to the job and ends all sending.
+ * the changes of one inode keep their order. The first failure goes to the command and ends all sending.
  *
  * A regular file is built without a name and gets it when all its changes have succeeded, so it is whole or absent
  * however the process ends.
@@ -16,7 +16,7 @@
 #define BACKUP_IMPLIED_MODE (S_IFDIR | 0755) /* of a directory that leads to a member, but is none */
 
 struct backup__pipeline {
-    struct backup_job *job;
+    struct backup_cmd *cmd;
     struct list sent, held, gathered;
     struct list byte_copies; /* the files whose next data is to be read from a snapshot */
     bool gathers;
@@ -31,11 +31,11 @@ struct backup__saved {
     uint64_t ino, version;
 };
 
-void backup__pipeline_init(struct backup__pipeline *pipeline, struct backup_job *job, bool tracks_paths);
+void backup__pipeline_init(struct backup__pipeline *pipeline, struct backup_cmd *cmd, bool tracks_paths);
 /* Sends nothing until the pipeline is full or is drained. Otherwise each change that is submitted between two blocking
  * queries would take a commit of its own. */
 void backup__pipeline_gather(struct backup__pipeline *pipeline);
-/* Waits for all replies. Returns job->err. */
+/* Waits for all replies. Returns cmd->err. */
 int backup__pipeline_drain(struct backup__pipeline *pipeline);
 /* Drains the pipeline, sets the protecting flags and frees it. All inodes must have been released. */
 void backup__pipeline_finish(struct backup__pipeline *pipeline);
@@ -50,7 +50,7 @@ void backup__inode_set_purpose(struct backup__inode *inode, enum backup__purpose
 /* Submits a KV_MKNOD in `parent`. A new inode does not keep the ACLs and flags that it inherits. */
 struct backup__inode *backup__inode_create(struct backup__inode *parent, const struct kv_op *op, struct slice path);
 /* Gives `source` a further name once it has its first. With `may_fail`, a link that the source cannot take does not
- * make the job fail, and the result keeps the number 0. */
+ * make the command fail, and the result keeps the number 0. */
 struct backup__inode *backup__inode_link(struct backup__inode *parent, struct backup__inode *source, struct slice name,
                                          struct slice path, bool may_fail);
 /* The same, in place of a regular file. That stays if the source cannot be completed. */
@@ -95,7 +95,7 @@ void backup__inode_set_flags(struct backup__inode *inode, uint8_t flags);
 void backup__inode_reset(struct backup__inode *inode, uint32_t mode);
 void backup__inode_release(struct backup__inode *inode);
 
-/* Makes the job fail because of a request about `path`. */
-int backup__restore_failed(struct backup_job *job, int err, const char *path);
+/* Makes the command fail because of a request about `path`. */
+int backup__restore_failed(struct backup_cmd *cmd, int err, const char *path);
 
 #endif

@@ -13,7 +13,7 @@ static void check_origin(const struct backup__replacing *r, struct slice origin)
     if (slash) put_bytes(&path, slice_after(origin, (size_t)(slash - origin.p) + 1));
     backup__put_identity(&identity, &r->root);
     if (slice_starts_with(origin, buf_slice(&identity)) || slice_eq(buf_slice(&path), buf_slice(r->key))) return;
-    backup_fail(r->job, -EXDEV,
+    backup_fail(r->cmd, -EXDEV,
                 "nothing was restored, because the archive is a backup of '/%.400s', not of '/%.400s'; add --force to "
                 "use it all the same",
                 backup__text(&path), backup__text(r->key));
@@ -28,7 +28,7 @@ static void note_first_path(struct backup__replacing *r, const struct backup__me
     for (struct slice parent = dir; dir.n; dir = parent) {
         struct fs_attr found = r->root;
         if (!slice_eq(kv_path_last(&parent), name)) continue;
-        if (backup__walk(r->job, dir, KV_PATH_FIND, &found)) put_bytes(&r->wrapper, dir);
+        if (backup__walk(r->cmd, dir, KV_PATH_FIND, &found)) put_bytes(&r->wrapper, dir);
         return;
     }
 }
@@ -54,17 +54,17 @@ static void note_top(struct backup__replacing *r, const struct backup__reader *r
 void backup__replacing_admit(struct backup__replacing *r, const struct backup__reader *reader)
 {
     const struct backup__member *member = &reader->member;
-    const bool is_backup = r->job->archive.index, is_top = !member->path.n;
+    const bool is_backup = r->cmd->archive.index, is_top = !member->path.n;
     struct slice origin;
     if (is_backup && is_top && !reader->repeated) note_top(r, reader);
     if (is_top && reader->omitted)
         r->gap = "lacks the files of the volume; it is from a scheduled snapshot or a standby that omits them";
     if (!is_top && r->gap == no_members) r->gap = NULL;
     if (reader->partial)
-        backup_fail(r->job, -ENODATA,
+        backup_fail(r->cmd, -ENODATA,
                     "the archive is an increment of GNU tar, and lacks files that it lists; extract the full archive "
                     "and its increments with tar, and archive the result");
-    if (r->job->copy.despite_locks) return;
+    if (r->cmd->copy.despite_locks) return;
     if (is_backup && is_top && backup__member_get_xattr(member, ORIGIN_XATTR, &origin)) check_origin(r, origin);
     if (!is_backup && reader->members == 1) note_first_path(r, member);
     /* Only the directories above the wrapper may be outside it. */
@@ -74,18 +74,18 @@ void backup__replacing_admit(struct backup__replacing *r, const struct backup__r
 
 void backup__replacing_check_whole(const struct backup__replacing *r)
 {
-    if (r->gap) backup_fail(r->job, -ENODATA, "nothing was restored, because the backup %s", r->gap);
+    if (r->gap) backup_fail(r->cmd, -ENODATA, "nothing was restored, because the backup %s", r->gap);
     if (r->wrapper.n)
-        backup_fail(r->job, -EXDEV,
+        backup_fail(r->cmd, -EXDEV,
                     "nothing was restored, because the archive would put its files into '/%.400s/%.*s'; make it with "
                     "`tar -C DIRECTORY -cf FILE .`, or add --force",
                     backup__text(r->key), (int)min_u64(r->wrapper.n, 400), (const char *)r->wrapper.p);
 }
 
-void backup__replacing_check_damage(struct backup_job *job)
+void backup__replacing_check_damage(struct backup_cmd *cmd)
 {
-    if (job->damaged && job->restore.before_replacing && !job->copy.despite_locks)
-        backup_fail(job, -ENODATA,
+    if (cmd->damaged && cmd->restore.before_replacing && !cmd->copy.despite_locks)
+        backup_fail(cmd, -ENODATA,
                     "nothing was restored, because the backup lacks damaged files, which the volume may still have; "
                     "use another one, or add --force");
 }

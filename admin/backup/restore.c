@@ -29,7 +29,7 @@ struct directory {
 };
 
 struct restore {
-    struct backup_job *job;
+    struct backup_cmd *cmd;
     struct backup__reader *reader;
     struct backup__pipeline pipeline;
     struct backup__volumes volumes;
@@ -54,22 +54,22 @@ struct restore {
 static int find_target(struct restore *r, struct buf *dir, enum kv_path_mode mode)
 {
     struct kv_reply root;
-    int err = backup__call(r->job, &(struct kv_op){.code = KV_GETATTR, .ino = FS_ROOT_INO}, &root);
+    int err = backup__call(r->cmd, &(struct kv_op){.code = KV_GETATTR, .ino = FS_ROOT_INO}, &root);
     r->target = root.attr;
-    if (!err) err = backup__walk(r->job, buf_slice(dir), mode, &r->target);
+    if (!err) err = backup__walk(r->cmd, buf_slice(dir), mode, &r->target);
     if (err == -ENOENT && mode == KV_PATH_FIND) return 0;
-    if (err && err != -ENOTDIR) return backup__restore_failed(r->job, err, backup__text(dir));
+    if (err && err != -ENOTDIR) return backup__restore_failed(r->cmd, err, backup__text(dir));
     if (!err && S_ISDIR(r->target.mode) && (r->target.size == 0 || r->must_empty)) return 0;
-    return backup_fail(r->job, -EEXIST,
+    return backup_fail(r->cmd, -EEXIST,
                        PATH_FORMAT " is not an empty directory, and restore never overwrites; name a new one with "
                                    "--to, or replace a volume with --replace",
                        dir->n ? backup__text(dir) : "/");
 }
 
-static bool is_cluster_empty(struct backup_job *job)
+static bool is_cluster_empty(struct backup_cmd *cmd)
 {
     struct kv_reply root;
-    return backup__call(job, &(struct kv_op){.code = KV_GETATTR, .ino = FS_ROOT_INO}, &root) == 0 && !root.attr.size;
+    return backup__call(cmd, &(struct kv_op){.code = KV_GETATTR, .ino = FS_ROOT_INO}, &root) == 0 && !root.attr.size;
 }
 
 /* Returns whether the path may have been added to the filter before. */
@@ -98,7 +98,7 @@ static struct backup__inode *find_restored(struct restore *r, struct slice path)
     const struct directory *open = (struct directory *)(r->stack.p + r->stack.n) - 1;
     while (!kv_path_contains(slice_of(r->path.p, open->path_length), path)) open--;
     struct backup__inode *at = backup__inode_hold(open->inode);
-    for (struct slice prefix = slice_of(path.p, open->path_length); prefix.n < path.n && !r->job->err;) {
+    for (struct slice prefix = slice_of(path.p, open->path_length); prefix.n < path.n && !r->cmd->err;) {
         struct backup__inode *parent = at;
         prefix = next_prefix(path, prefix.n);
         at = backup__inode_find(parent, prefix, prefix.n < path.n ? BACKUP_DIRECTORY : BACKUP_ANY_TYPE);
@@ -132,11 +132,11 @@ static void close_directory(struct restore *r)
 static int enter(struct restore *r, struct slice path)
 {
     while (!kv_path_contains(buf_slice(&r->path), path)) close_directory(r);
-    while (r->path.n < path.n && !r->job->err) {
+    while (r->path.n < path.n && !r->cmd->err) {
         const struct slice prefix = next_prefix(path, r->path.n);
         open_directory(r, backup__inode_find(current(r)->inode, prefix, BACKUP_DIRECTORY_MADE), prefix);
     }
-    return r->job->err;
+    return r->cmd->err;
 }
 
 static void remove_path(struct restore *r, enum kv_code code, struct slice path)
@@ -158,10 +158,10 @@ static void reset_implied_directory(void *restore, struct slice path)
     struct kv_reply root;
     kv_path_last(&above);
     if (enter(r, path) || backup__pipeline_drain(&r->pipeline)) return;
-    int err = backup__call(r->job, &(struct kv_op){.code = KV_GETATTR, .ino = parent.ino}, &root);
+    int err = backup__call(r->cmd, &(struct kv_op){.code = KV_GETATTR, .ino = parent.ino}, &root);
     if (!err) parent = root.attr;
-    if (!err) err = backup__walk(r->job, above, KV_PATH_FIND, &parent);
-    if (err) return (void)backup__restore_failed(r->job, err, backup__text(&r->path));
+    if (!err) err = backup__walk(r->cmd, above, KV_PATH_FIND, &parent);
+    if (err) return (void)backup__restore_failed(r->cmd, err, backup__text(&r->path));
     backup__inode_strip(current(r)->inode, false);
     backup__inode_reset(current(r)->inode, S_IFDIR);
     backup__inode_change(current(r)->inode, &(struct kv_op){.code = KV_SETATTR,
@@ -185,7 +185,7 @@ static uint64_t restore_data(struct restore *r, struct backup__inode *inode)
 static void restore_inode(struct restore *r, struct backup__inode *inode)
 {
     const struct fs_attr *attr = &r->reader->member.attr;
-    if (r->job->archive.index && backup__member_is_volume(&r->reader->member) &&
+    if (r->cmd->archive.index && backup__member_is_volume(&r->reader->member) &&
         backup__pipeline_drain(&r->pipeline) == 0)
         backup__volumes_restore(&r->volumes, &r->reader->member, backup__inode_number(inode));
     backup__inode_restore(inode, &r->reader->member, S_ISREG(attr->mode) && restore_data(r, inode) != attr->size);
@@ -198,8 +198,8 @@ static void remove_of_unknown_type(struct restore *r, struct backup__member *mem
     struct fs_attr old = r->target;
     kv_path_last(&parent);
     if (enter(r, parent) || backup__pipeline_drain(&r->pipeline)) return;
-    int err = backup__walk(r->job, path, KV_PATH_FIND, &old);
-    if (err && err != -ENOENT) backup__restore_failed(r->job, err, backup__text(&member->path));
+    int err = backup__walk(r->cmd, path, KV_PATH_FIND, &old);
+    if (err && err != -ENOENT) backup__restore_failed(r->cmd, err, backup__text(&member->path));
     if (!err && !(S_ISDIR(old.mode) && keeps_directory)) remove_path(r, S_ISDIR(old.mode) ? KV_RMDIR : KV_UNLINK, path);
 }
 
@@ -271,46 +271,46 @@ static struct slice kept_directory(const struct kept *file)
     return common;
 }
 
-static void decline_kept(struct kept *file, struct backup_job *job)
+static void decline_kept(struct kept *file, struct backup_cmd *cmd)
 {
-    backup__warn(job,
+    backup__warn(cmd,
                  "an increment lacks a damaged file whose volume has changed; restore without it to get " PATH_FORMAT,
                  backup__text(&file->older));
 }
 
-static int add_name(struct backup_job *job, struct fs_attr at, struct slice dir, struct slice name, uint64_t ino)
+static int add_name(struct backup_cmd *cmd, struct fs_attr at, struct slice dir, struct slice name, uint64_t ino)
 {
-    int err = backup__walk(job, dir, KV_PATH_FIND, &at);
+    int err = backup__walk(cmd, dir, KV_PATH_FIND, &at);
     struct kv_op op = {.code = KV_LINK, .ino = ino, .ino2 = at.ino, .name = name};
-    return err ? err : backup__call(job, &op, NULL);
+    return err ? err : backup__call(cmd, &op, NULL);
 }
 
 /* Gives the older version its temporary name, if an earlier archive had it. The paths are relative to `top`. */
-static void hold_file(struct kept *file, struct backup_job *job, struct fs_attr top)
+static void hold_file(struct kept *file, struct backup_cmd *cmd, struct fs_attr top)
 {
     struct fs_attr older = top;
     snprintf(file->temporary, sizeof file->temporary, ".quorumfs-kept-%016" PRIx64, io_random());
-    int err = backup__walk(job, buf_slice(&file->older), KV_PATH_FIND, &older);
-    if (!err) err = add_name(job, top, kept_directory(file), slice_str(file->temporary), older.ino);
+    int err = backup__walk(cmd, buf_slice(&file->older), KV_PATH_FIND, &older);
+    if (!err) err = add_name(cmd, top, kept_directory(file), slice_str(file->temporary), older.ino);
     if (!err)
         file->ino = older.ino;
     else if (err == -EXDEV)
-        decline_kept(file, job);
+        decline_kept(file, cmd);
     else if (err != -ENOENT)
-        backup__restore_failed(job, err, backup__text(&file->older));
+        backup__restore_failed(cmd, err, backup__text(&file->older));
 }
 
-static void place_file(struct kept *file, struct backup_job *job, struct fs_attr top)
+static void place_file(struct kept *file, struct backup_cmd *cmd, struct fs_attr top)
 {
     struct slice parent = buf_slice(&file->newer), name = kv_path_last(&parent);
-    int err = add_name(job, top, parent, name, file->ino);
+    int err = add_name(cmd, top, parent, name, file->ino);
     if (!err)
-        backup__warn(job, "kept the older version of a damaged file that an increment lacks: %s",
+        backup__warn(cmd, "kept the older version of a damaged file that an increment lacks: %s",
                      backup__text(&file->newer));
     else if (err == -EXDEV)
-        decline_kept(file, job);
+        decline_kept(file, cmd);
     else
-        backup__restore_failed(job, err, backup__text(&file->newer));
+        backup__restore_failed(cmd, err, backup__text(&file->newer));
 }
 
 /* Holds the files that the list keeps, and returns its first other entry. */
@@ -318,15 +318,15 @@ static const char *hold_kept(struct restore *r, const char *entry, const char *e
 {
     struct omap *removed =
         backup__removed_directories(slice_of(entry, entry[0] == KEPT_FROM ? (size_t)(end - entry) : 0));
-    for (const char *as; !r->job->err && entry < end && entry[0] == KEPT_FROM && (as = next_entry(entry)) < end;
+    for (const char *as; !r->cmd->err && entry < end && entry[0] == KEPT_FROM && (as = next_entry(entry)) < end;
          entry = next_entry(as)) {
         struct kept file = {0};
         if (as[0] == KEPT_AS && kv_path_normalize(entry + 1, &file.older) && file.older.n &&
             kv_path_normalize(as + 1, &file.newer) && file.newer.n) {
             if (backup__paths_have(removed, kept_directory(&file)))
-                decline_kept(&file, r->job);
+                decline_kept(&file, r->cmd);
             else
-                hold_file(&file, r->job, r->target);
+                hold_file(&file, r->cmd, r->target);
         } else {
             backup__source_damaged(r->reader->source, "its list of kept files is invalid");
         }
@@ -344,7 +344,7 @@ static void place_kept(struct restore *r)
         struct slice parent = buf_slice(&file->newer);
         if (file->ino) kv_path_last(&parent);
         if (file->ino && !enter(r, parent) && !backup__pipeline_drain(&r->pipeline))
-            place_file(file, r->job, r->target);
+            place_file(file, r->cmd, r->target);
         if (file->ino && !enter(r, kept_directory(file)))
             backup__inode_change(current(r)->inode,
                                  &(struct kv_op){.code = KV_UNLINK, .name = slice_str(file->temporary)});
@@ -360,9 +360,9 @@ static void apply_removals(struct restore *r)
     struct slice bytes;
     uint64_t off;
     while (backup__reader_data(r->reader, &bytes, &off)) put_bytes(&list, bytes);
-    if (!r->job->err) backup__carried_revise(&r->carried, r->target, &list);
+    if (!r->cmd->err) backup__carried_revise(&r->carried, r->target, &list);
     const char *start = backup__text(&list), *end = start + list.n;
-    for (const char *entry = hold_kept(r, start, end); entry < end && !r->job->err; entry = next_entry(entry))
+    for (const char *entry = hold_kept(r, start, end); entry < end && !r->cmd->err; entry = next_entry(entry))
         remove_listed(r, entry, &path);
     enter(r, slice_str(""));
     backup__pipeline_drain(&r->pipeline);
@@ -371,7 +371,7 @@ static void apply_removals(struct restore *r)
 static void open_target(struct restore *r)
 {
     const struct fs_attr attr = {
-        .uid = r->target.uid, .gid = r->target.gid, .mtime = clock_wall(io_clock(r->job->loop))};
+        .uid = r->target.uid, .gid = r->target.gid, .mtime = clock_wall(io_clock(r->cmd->loop))};
     open_directory(r, backup__inode_existing(&r->pipeline, r->target.ino, slice_str("")), slice_str(""));
     backup__inode_keep_time(current(r)->inode, &attr, false);
 }
@@ -385,9 +385,9 @@ static void delete_volume(struct restore *r, struct slice path)
     while (path.n == 0 && r->stack.n) close_directory(r);
     backup__volumes_forget(&r->volumes, path);
     backup__pipeline_drain(&r->pipeline);
-    int err = backup__walk(r->job, parent, KV_PATH_FIND, &dir);
-    if (!err) err = backup__call(r->job, &(struct kv_op){.code = KV_VOLUME_DELETE, .ino = dir.ino, .name = name}, NULL);
-    if (err) backup__restore_failed(r->job, err, backup__text(&r->reader->member.path));
+    int err = backup__walk(r->cmd, parent, KV_PATH_FIND, &dir);
+    if (!err) err = backup__call(r->cmd, &(struct kv_op){.code = KV_VOLUME_DELETE, .ino = dir.ino, .name = name}, NULL);
+    if (err) backup__restore_failed(r->cmd, err, backup__text(&r->reader->member.path));
     if (path.n) return;
     find_target(r, r->volumes.target, KV_PATH_CREATE);
     open_target(r);
@@ -401,15 +401,15 @@ static void restore_member(struct restore *r, struct backup__member *member)
     const bool is_directory = S_ISDIR(member->attr.mode) && !member->hard_link;
     if (r->target.ino == FS_ROOT_INO && !r->hides_snapshots && kv_path_contains(slice_str(KV_SNAPSHOTS_NAME), path)) {
         r->hides_snapshots = true;
-        backup__warn(r->job, "the archive's own '%s' hides the cluster's snapshots in mounts until you rename it",
+        backup__warn(r->cmd, "the archive's own '%s' hides the cluster's snapshots in mounts until you rename it",
                      KV_SNAPSHOTS_NAME);
     }
-    if (path.n == 0 && r->job->archive.index) backup__quotas_collect(member, &r->quotas);
+    if (path.n == 0 && r->cmd->archive.index) backup__quotas_collect(member, &r->quotas);
     if (!is_directory) backup__old_remove(&r->old, path, remove_old_directory, r);
     backup__old_claim(&r->old, path);
     if (is_directory && backup__drafts_around(path, true).n)
         backup__paths_add(r->drafts, backup__drafts_around(path, true));
-    if (!r->reader->repeated && !r->job->archive.index && path.n) remove_earlier(r, member, is_directory);
+    if (!r->reader->repeated && !r->cmd->archive.index && path.n) remove_earlier(r, member, is_directory);
     if (!r->reader->repeated && backup__volumes_outdated(&r->volumes, member)) delete_volume(r, path);
     if (r->reader->repeated) {
         struct backup__inode *inode = find_restored(r, path);
@@ -418,11 +418,11 @@ static void restore_member(struct restore *r, struct backup__member *member)
     } else if (!is_directory || !probe(r->directories, path, false)) {
         create_member(r, member);
     } else if (enter(r, path) == 0) {
-        const bool implicit = path.n && r->job->archive.index && backup__member_has_xattr(member, KV_SNAPSHOT_IMPLICIT);
+        const bool implicit = path.n && r->cmd->archive.index && backup__member_has_xattr(member, KV_SNAPSHOT_IMPLICIT);
         backup__inode_keep_time(current(r)->inode, &member->attr, implicit);
-        if (r->job->archive.base_id || r->job->restore.before_replacing)
+        if (r->cmd->archive.base_id || r->cmd->restore.before_replacing)
             backup__inode_strip(current(r)->inode, !path.n && r->target.ino == r->volumes.around);
-        if (path.n && r->job->restore.before_replacing) /* That of an interrupted undelete outlasts the stripping. */
+        if (path.n && r->cmd->restore.before_replacing) /* That of an interrupted undelete outlasts the stripping. */
             backup__inode_change(current(r)->inode,
                                  &(struct kv_op){.code = KV_REMOVEXATTR, .name = slice_str(UNFINISHED_XATTR)});
         backup__inode_reset(current(r)->inode, S_IFDIR);
@@ -437,15 +437,15 @@ static void empty_target(struct restore *r, bool is_stream)
     r->must_empty = false;
     backup__replacing_check_whole(&r->replacing);
     backup__volumes_begin(&r->volumes);
-    check(r->job->err || r->volumes.around);
-    if (r->volumes.around != r->target.ino) backup_fail(r->job, -ESTALE, "the volume has just been replaced");
-    if (!r->job->err) backup__remove_files(r->job, r->target.ino, backup__text(&path), &kept);
+    check(r->cmd->err || r->volumes.around);
+    if (r->volumes.around != r->target.ino) backup_fail(r->cmd, -ESTALE, "the volume has just been replaced");
+    if (!r->cmd->err) backup__remove_files(r->cmd, r->target.ino, backup__text(&path), &kept);
     for (struct reader in = reader_of(buf_slice(&kept)); reader_left(&in);)
         probe(r->directories, get_slice32(&in), true);
     backup__old_load(&r->old, buf_slice(&kept));
     if (!is_stream) backup__old_remove_unwanted(&r->old, remove_old_directory, r);
     if (!enter(r, slice_str(""))) backup__pipeline_drain(&r->pipeline);
-    if (r->job->restore.frees_space) backup__await_freed(r->job, r->target.ino);
+    if (r->cmd->restore.frees_space) backup__await_freed(r->cmd, r->target.ino);
 }
 
 /* Files show all their members here before the first change, and a stream shows each one before it is restored. */
@@ -454,10 +454,10 @@ static void admit(struct backup__observer *observer, const struct backup__reader
     struct restore *r = container_of(observer, struct restore, observer);
     const struct backup__member *member = &reader->member;
     if (reader->is_later_part)
-        backup_fail(r->job, -EINVAL, "the archive is a later part of `tar --multi-volume`; extract all parts with tar");
+        backup_fail(r->cmd, -EINVAL, "the archive is a later part of `tar --multi-volume`; extract all parts with tar");
     backup__carried_note(&r->carried, reader);
     if (!reader->repeated) backup__volumes_admit(&r->volumes, member);
-    if (!r->job->restore.before_replacing) return;
+    if (!r->cmd->restore.before_replacing) return;
     backup__replacing_admit(&r->replacing, reader);
     if (r->must_empty) backup__old_want(&r->old, buf_slice(&member->path), S_ISDIR(member->attr.mode));
 }
@@ -467,19 +467,19 @@ static void extract(struct restore *r, bool is_stream, bool was_empty, bool is_l
 {
     buf_clear(&r->quotas);
     open_target(r);
-    if (r->job->archive.base_id && backup__reader_next(r->reader)) apply_removals(r);
+    if (r->cmd->archive.base_id && backup__reader_next(r->reader)) apply_removals(r);
     while (backup__reader_next(r->reader)) {
         struct backup__member *member = &r->reader->member;
-        if (is_stream && r->job->archive.index && member->path.n == 0 &&
+        if (is_stream && r->cmd->archive.index && member->path.n == 0 &&
             backup__member_has_xattr(member, COMPRESSION_XATTR))
-            backup__compression_restore(r->job, was_empty);
+            backup__compression_restore(r->cmd, was_empty);
         if (is_stream) admit(&r->observer, r->reader);
-        if (!r->job->err && r->must_empty) empty_target(r, is_stream);
+        if (!r->cmd->err && r->must_empty) empty_target(r, is_stream);
         if (is_last && (r->reader->unfinished || backup__member_lacks_exclusive_files(member)))
-            backup__warn_of_unfinished(r->job, member->path.n ? &member->path : r->volumes.target);
-        if (!r->job->err) restore_member(r, member);
+            backup__warn_of_unfinished(r->cmd, member->path.n ? &member->path : r->volumes.target);
+        if (!r->cmd->err) restore_member(r, member);
     }
-    if (r->must_empty) backup_fail(r->job, -ENODATA, "nothing was restored, because the archive is empty");
+    if (r->must_empty) backup_fail(r->cmd, -ENODATA, "nothing was restored, because the archive is empty");
     place_kept(r);
     if (is_last) backup__old_remove(&r->old, slice_str(""), remove_old_directory, r);
     if (is_last) backup__old_each_implied(&r->old, reset_implied_directory, r);
@@ -487,37 +487,37 @@ static void extract(struct restore *r, bool is_stream, bool was_empty, bool is_l
     backup__pipeline_drain(&r->pipeline);
 }
 
-int backup_restore(struct backup_job *job, const struct backup_input *inputs, size_t count, const char *dir)
+int backup_restore(struct backup_cmd *cmd, const struct backup_input *inputs, size_t count, const char *dir)
 {
     SCOPED_BUF target = {0};
     struct backup__reader reader;
-    struct restore r = {.job = job, .reader = &reader, .volumes = {.job = job, .target = &target, .found = omap_new()}};
+    struct restore r = {.cmd = cmd, .reader = &reader, .volumes = {.cmd = cmd, .target = &target, .found = omap_new()}};
     r.directories = xcalloc(FILTER_WORDS, sizeof(uint64_t));
     r.leaves = xcalloc(FILTER_WORDS, sizeof(uint64_t));
     r.carried.volumes = &r.volumes;
     r.observer.see = admit;
     r.drafts = omap_new();
-    r.must_empty = job->restore.before_replacing;
-    check(!r.must_empty || !job->files_only);
-    if (!backup__libarchive_load(job) && !backup__path_argument(job, dir, &target))
+    r.must_empty = cmd->restore.before_replacing;
+    check(!r.must_empty || !cmd->files_only);
+    if (!backup__libarchive_load(cmd) && !backup__path_argument(cmd, dir, &target))
         find_target(&r, &target, KV_PATH_FIND);
     backup__volumes_open(&r.volumes);
-    r.replacing = (struct backup__replacing){.job = job, .key = &target, .root = r.target};
-    bool was_empty = is_cluster_empty(job);
-    bool is_stream = !job->err && !backup__preflight(job, inputs, count, r.target.ino, was_empty, &r.observer);
+    r.replacing = (struct backup__replacing){.cmd = cmd, .key = &target, .root = r.target};
+    bool was_empty = is_cluster_empty(cmd);
+    bool is_stream = !cmd->err && !backup__preflight(cmd, inputs, count, r.target.ino, was_empty, &r.observer);
     if (!r.must_empty) backup__volumes_begin(&r.volumes);
-    backup__pipeline_init(&r.pipeline, job, true);
-    for (size_t at = 0; at < count && !job->err; at++) {
-        uint64_t previous_id = job->archive.id;
-        backup__reader_open(r.reader, job, inputs[at].fd);
-        if (backup__check_order(job, inputs, at, previous_id) == 0 &&
+    backup__pipeline_init(&r.pipeline, cmd, true);
+    for (size_t at = 0; at < count && !cmd->err; at++) {
+        uint64_t previous_id = cmd->archive.id;
+        backup__reader_open(r.reader, cmd, inputs[at].fd);
+        if (backup__check_order(cmd, inputs, at, previous_id) == 0 &&
             (at > 0 || r.must_empty || find_target(&r, &target, KV_PATH_CREATE) == 0))
             extract(&r, is_stream, was_empty, at + 1 == count);
         backup__reader_close(r.reader);
     }
     backup__volumes_finish(&r.volumes);
     backup__pipeline_finish(&r.pipeline);
-    if (!job->files_only) backup__quotas_restore(job, buf_slice(&r.quotas), target.n == 0);
+    if (!cmd->files_only) backup__quotas_restore(cmd, buf_slice(&r.quotas), target.n == 0);
     backup__carried_report(&r.carried, r.target);
     buf_free(&r.carried.omissions);
     buf_free(&r.quotas);
@@ -530,5 +530,5 @@ int backup_restore(struct backup_job *job, const struct backup_input *inputs, si
     buf_free(&r.stack);
     buf_free(&r.path);
     buf_free(&r.data);
-    return job->err;
+    return cmd->err;
 }

@@ -11,52 +11,52 @@
 
 enum { PICKS_AHEAD = 64 };
 
-int backup__read_failed(struct backup_job *job, int err, struct buf *path)
+int backup__read_failed(struct backup_cmd *cmd, int err, struct buf *path)
 {
     const char *cause = err_text(err);
     if (err == -EUSERS) cause = "too many backups are running; wait for one to finish";
     if (err == -ENOENT) cause = "no such directory; give the path from the root of the cluster, not of this machine";
-    if (err == -ENOENT && job->snapshot && !job->offline)
+    if (err == -ENOENT && cmd->snapshot && !cmd->offline)
         cause = "the snapshot has no such directory; see `quorumfs undelete --list PATH`";
     if (err == -EIO)
         cause = "no node can read this file or one shortly after it; `quorumfs scrub --list-damaged` names it, and "
                 "`quorumfs backup --skip-damaged` saves the rest";
     if (err == -ESTALE || err == QE_SESSION)
-        cause = job->snapshot ? "the snapshot has been deleted; choose one from `quorumfs snapshot list`"
+        cause = cmd->snapshot ? "the snapshot has been deleted; choose one from `quorumfs snapshot list`"
                               : "the snapshot has expired or was lost when the nodes restarted; start the backup again";
-    return backup_fail(job, err, "cannot %s " PATH_FORMAT ": %s", job->action, path->n ? backup__text(path) : "/",
+    return backup_fail(cmd, err, "cannot %s " PATH_FORMAT ": %s", cmd->action, path->n ? backup__text(path) : "/",
                        cause);
 }
 
-int backup__tree_open(struct backup_job *job, const struct fs_snapshot *snapshot, struct backup__tree *out)
+int backup__tree_open(struct backup_cmd *cmd, const struct fs_snapshot *snapshot, struct backup__tree *out)
 {
     struct kv_reply reply;
     if (snapshot) {
         *out = (struct backup__tree){.handle = KV_SNAPSHOT_NAMED | snapshot->id, .index = snapshot->index};
         return 0;
     }
-    if (job->offline) {
-        *out = (struct backup__tree){.index = job->offline->index};
+    if (cmd->offline) {
+        *out = (struct backup__tree){.index = cmd->offline->index};
         return 0;
     }
-    int err = backup__call(job, &(struct kv_op){.code = KV_SNAPSHOT_PREPARE}, &reply);
-    if (!err) err = backup__call(job, &(struct kv_op){.code = KV_SNAPSHOT_OPEN}, &reply);
-    *out = (struct backup__tree){.handle = kv_client_session(job->kv), .index = reply.index};
+    int err = backup__call(cmd, &(struct kv_op){.code = KV_SNAPSHOT_PREPARE}, &reply);
+    if (!err) err = backup__call(cmd, &(struct kv_op){.code = KV_SNAPSHOT_OPEN}, &reply);
+    *out = (struct backup__tree){.handle = kv_client_session(cmd->kv), .index = reply.index};
     /* Followers learn of a commit with the next entry, so this empty change makes them pin the snapshot at once. */
-    return err ? err : backup__call(job, &(struct kv_op){.code = KV_RELEASE}, &reply);
+    return err ? err : backup__call(cmd, &(struct kv_op){.code = KV_RELEASE}, &reply);
 }
 
-void backup__tree_follow(const struct backup_job *job, struct backup__tree *tree)
+void backup__tree_follow(const struct backup_cmd *cmd, struct backup__tree *tree)
 {
-    if (tree->handle & KV_SNAPSHOT_NAMED && !backup__predates(job, LEVEL_0_4)) tree->handle |= KV_SCAN_FOLLOW;
+    if (tree->handle & KV_SNAPSHOT_NAMED && !backup__predates(cmd, LEVEL_0_4)) tree->handle |= KV_SCAN_FOLLOW;
 }
 
-struct backup__tree backup__tree_followed(struct backup_job *job, const struct fs_snapshot *snapshot)
+struct backup__tree backup__tree_followed(struct backup_cmd *cmd, const struct fs_snapshot *snapshot)
 {
     struct backup__tree tree;
     check(snapshot);
-    backup__tree_open(job, snapshot, &tree);
-    backup__tree_follow(job, &tree);
+    backup__tree_open(cmd, snapshot, &tree);
+    backup__tree_follow(cmd, &tree);
     return tree;
 }
 
@@ -120,7 +120,7 @@ static void request_page(struct backup__scan *s, struct kv_request *request, con
     if (!pick) op.name = buf_slice(s->path); /* The reader of stopped nodes borrows it. */
     if (pick) op.len |= (pick->below ? 0 : KV_SCAN_ALONE) | (pick->path.n ? KV_SCAN_INNER : 0);
     if (s->narrows) op.len |= KV_SCAN_NARROWED;
-    kv_request_start(request, backup__waiter(s->job), &op);
+    kv_request_start(request, backup__waiter(s->cmd), &op);
 }
 
 /* The next page is requested before this one is used. Small picks together count as one page. */
@@ -136,7 +136,7 @@ static void take_page(struct backup__scan *s, struct kv_request *request)
     while (record.kind != KV_SCAN_CURSOR && kv_scan_record_next(&in, &record)) continue;
     s->requested = false;
     if ((err == -ENOENT || err == -ENOTDIR) && s->tree.optional && s->pages == 1 && !s->pick) return;
-    if (err || !reader_done(&in)) return (void)backup__read_failed(s->job, err ? err : QE_FRAME, s->path);
+    if (err || !reader_done(&in)) return (void)backup__read_failed(s->cmd, err ? err : QE_FRAME, s->path);
     s->requested = record.kind == KV_SCAN_CURSOR;
     if (s->requested) request_page(s, &s->request, s->pick, record.value);
 }
@@ -185,15 +185,15 @@ static void take_record(struct backup__member *member, const struct backup__pick
     if (record->kind == KV_SCAN_RANGE) add_range(member, record->off, record->len);
 }
 
-void backup__scan_open(struct backup__scan *s, struct backup_job *job, struct backup__tree tree, struct buf *path)
+void backup__scan_open(struct backup__scan *s, struct backup_cmd *cmd, struct backup__tree tree, struct buf *path)
 {
-    backup__scan_open_narrowing(s, job, tree, path, false);
+    backup__scan_open_narrowing(s, cmd, tree, path, false);
 }
 
-void backup__scan_open_narrowing(struct backup__scan *s, struct backup_job *job, struct backup__tree tree,
+void backup__scan_open_narrowing(struct backup__scan *s, struct backup_cmd *cmd, struct backup__tree tree,
                                  struct buf *path, bool narrows)
 {
-    *s = (struct backup__scan){.job = job, .tree = tree, .path = path, .narrows = narrows};
+    *s = (struct backup__scan){.cmd = cmd, .tree = tree, .path = path, .narrows = narrows};
     s->requested = !tree.picks;
     if (tree.picks)
         s->ahead = xcalloc(PICKS_AHEAD, sizeof *s->ahead);
@@ -203,7 +203,7 @@ void backup__scan_open_narrowing(struct backup__scan *s, struct backup_job *job,
 
 bool backup__scan_next(struct backup__scan *s)
 {
-    for (struct kv_scan_record record; !s->job->err;) {
+    for (struct kv_scan_record record; !s->cmd->err;) {
         if (kv_scan_record_next(&s->unread, &record)) {
             if (record.kind == KV_SCAN_END) return true;
             take_record(&s->member, s->pick, &record);
@@ -229,12 +229,12 @@ void backup__scan_close(struct backup__scan *s)
     buf_free(&s->page);
 }
 
-int backup__scan_top(struct backup_job *job, struct backup__tree tree, struct slice path, struct backup__member *out)
+int backup__scan_top(struct backup_cmd *cmd, struct backup__tree tree, struct slice path, struct backup__member *out)
 {
     SCOPED_BUF page = {0};
     *out = (struct backup__member){0};
     const int err =
-        backup__ask(job, &(struct kv_op){.code = KV_SNAPSHOT_SCAN, .off = tree.handle, .name = path}, NULL, &page);
+        backup__ask(cmd, &(struct kv_op){.code = KV_SNAPSHOT_SCAN, .off = tree.handle, .name = path}, NULL, &page);
     struct reader in = reader_of(buf_slice(&page));
     for (struct kv_scan_record record; !err && kv_scan_record_next(&in, &record);) take_record(out, NULL, &record);
     return err || out->attr.mode ? err : QE_FRAME;
@@ -250,17 +250,17 @@ int backup__compare_paths(const struct buf *a, const struct buf *b)
     return (a->n > b->n) - (a->n < b->n);
 }
 
-bool backup__tree_omits(struct backup_job *job, struct backup__tree tree, const struct backup__member *member)
+bool backup__tree_omits(struct backup_cmd *cmd, struct backup__tree tree, const struct backup__member *member)
 {
     return tree.handle & KV_SNAPSHOT_NAMED && backup__member_is_volume(member) &&
-           backup__quotas_unscheduled(job, member->attr.ino, fs_snapshot_tag((uint32_t)tree.handle));
+           backup__quotas_unscheduled(cmd, member->attr.ino, fs_snapshot_tag((uint32_t)tree.handle));
 }
 
 /* `there` is what the tree has at the member's path. If that is the same volume, it saves a query. */
 static bool omits(const struct backup__scan *s, const struct backup__member *member, const struct backup__member *there)
 {
     if (member && there && there->attr.ino == member->attr.ino) return backup__member_is_unscheduled(there);
-    return member && backup__tree_omits(s->job, s->tree, member);
+    return member && backup__tree_omits(s->cmd, s->tree, member);
 }
 
 bool backup__scan_beyond(struct backup__scan *s, bool skips_entries)
@@ -272,17 +272,17 @@ bool backup__scan_beyond(struct backup__scan *s, bool skips_entries)
     return found;
 }
 
-int backup__scan_both(struct backup_job *job, const struct backup__tree trees[2], enum backup__spared spared,
+int backup__scan_both(struct backup_cmd *cmd, const struct backup__tree trees[2], enum backup__spared spared,
                       struct buf *path, backup__pair_fn *visit, void *ctx)
 {
     struct backup__scan older, newer;
-    backup__scan_open(&older, job, trees[0], path);
-    backup__scan_open(&newer, job, trees[1], path);
+    backup__scan_open(&older, cmd, trees[0], path);
+    backup__scan_open(&newer, cmd, trees[1], path);
     bool has_older = backup__scan_next(&older), has_newer = backup__scan_next(&newer);
     if (!has_older && !has_newer && !trees[0].picks && !trees[1].picks)
-        backup_fail(job, -ENOENT, "neither tree has " PATH_FORMAT "; give the path from the root of the cluster",
+        backup_fail(cmd, -ENOENT, "neither tree has " PATH_FORMAT "; give the path from the root of the cluster",
                     backup__text(path));
-    while ((has_older || has_newer) && !job->err) {
+    while ((has_older || has_newer) && !cmd->err) {
         int order = !has_older ? 1 : !has_newer ? -1 : backup__compare_paths(&older.member.path, &newer.member.path);
         struct backup__pair pair = {.older = order <= 0 ? &older.member : NULL,
                                     .newer = order >= 0 ? &newer.member : NULL};
@@ -295,7 +295,7 @@ int backup__scan_both(struct backup_job *job, const struct backup__tree trees[2]
     }
     backup__scan_close(&older);
     backup__scan_close(&newer);
-    return job->err;
+    return cmd->err;
 }
 
 bool backup__unchanged(const struct fs_attr *older, const struct fs_attr *newer)

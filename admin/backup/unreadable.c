@@ -4,7 +4,7 @@
 #include "admin/backup/fetch.h"
 
 struct search {
-    struct backup_job *job;
+    struct backup_cmd *cmd;
     struct backup__tree tree;
     struct backup_check *check;
     struct buf *members;
@@ -37,12 +37,12 @@ static int read_through(struct backup__fetch *fetch, const struct backup__member
 /* Returns how many members were read before a request failed. That request may also cover later members. */
 static size_t count_readable(const struct search *s, struct backup__member *members, size_t count)
 {
-    struct backup__fetch fetch = {.job = s->job, .session = s->tree.handle & ~KV_SCAN_FOLLOW};
+    struct backup__fetch fetch = {.cmd = s->cmd, .session = s->tree.handle & ~KV_SCAN_FOLLOW};
     size_t done = 0;
     int err = 0;
     for (size_t i = 0; i < count; i++) backup__fetch_add(&fetch, buf_slice(&members[i].ranges));
     while (done < count && (err = read_through(&fetch, &members[done], s->check)) == 0) done++;
-    if (err && err != -EIO) backup__read_failed(s->job, err, &members[done].path);
+    if (err && err != -EIO) backup__read_failed(s->cmd, err, &members[done].path);
     backup__fetch_free(&fetch);
     return done;
 }
@@ -51,7 +51,7 @@ static void find_damaged(const struct search *s)
 {
     struct backup__member *members = (struct backup__member *)s->members->p;
     size_t count = s->members->n / sizeof *members;
-    for (size_t at = 0, batch = count; at < count && !s->job->err;) {
+    for (size_t at = 0, batch = count; at < count && !s->cmd->err;) {
         size_t tried = min_u64(batch, count - at), readable = count_readable(s, members + at, tried);
         at += readable;
         if (tried == 1 && !readable) omap_put(s->damaged, inode_of(&members[at++]), slice_str(""));
@@ -59,9 +59,9 @@ static void find_damaged(const struct search *s)
     }
 }
 
-void backup__find_damaged(struct backup_job *job, struct backup__tree tree, struct buf *members, struct omap *damaged)
+void backup__find_damaged(struct backup_cmd *cmd, struct backup__tree tree, struct buf *members, struct omap *damaged)
 {
-    find_damaged(&(struct search){job, tree, &(struct backup_check){0}, members, damaged});
+    find_damaged(&(struct search){cmd, tree, &(struct backup_check){0}, members, damaged});
 }
 
 static void report_page(const struct search *s)
@@ -69,7 +69,7 @@ static void report_page(const struct search *s)
     struct backup__member *members = (struct backup__member *)s->members->p;
     find_damaged(s);
     for (size_t i = 0; i < s->members->n / sizeof *members; i++) {
-        bool is_lost = !s->job->err && backup__has_inode(s->damaged, &members[i]);
+        bool is_lost = !s->cmd->err && backup__has_inode(s->damaged, &members[i]);
         s->check->unreadable += is_lost;
         if (is_lost && s->check->report) s->check->report(s->check, buf_slice(&members[i].path));
         backup__member_free(&members[i]);
@@ -99,8 +99,8 @@ static void search_tree(struct search *s, struct buf *path)
     if (s->check->only && pick_files(s->check->only, &picks))
         s->tree.picks = &picks;
     else
-        backup__tree_follow(s->job, &s->tree);
-    backup__scan_open(&scan, s->job, s->tree, path);
+        backup__tree_follow(s->cmd, &s->tree);
+    backup__scan_open(&scan, s->cmd, s->tree, path);
     for (uint64_t page = 1; backup__scan_next(&scan); page = scan.pages) {
         if (scan.pages != page) report_page(s);
         if (!scan.member.ranges.n || (s->check->only && !backup__has_inode(s->check->only, &scan.member))) continue;
@@ -112,18 +112,18 @@ static void search_tree(struct search *s, struct buf *path)
     backup__picks_free(&picks);
 }
 
-int backup_find_unreadable(struct backup_job *job, const struct fs_snapshot *snapshot, const char *path,
+int backup_find_unreadable(struct backup_cmd *cmd, const struct fs_snapshot *snapshot, const char *path,
                            struct backup_check *check)
 {
     SCOPED_BUF key = {0}, members = {0};
-    struct search s = {.job = job, .check = check, .members = &members, .damaged = omap_new()};
-    job->action = "verify";
-    int err = backup__path_argument(job, path, &key);
-    if (!err) err = backup__tree_open(job, snapshot, &s.tree);
+    struct search s = {.cmd = cmd, .check = check, .members = &members, .damaged = omap_new()};
+    cmd->action = "verify";
+    int err = backup__path_argument(cmd, path, &key);
+    if (!err) err = backup__tree_open(cmd, snapshot, &s.tree);
     if (err)
-        backup__read_failed(job, err, &key);
+        backup__read_failed(cmd, err, &key);
     else
         search_tree(&s, &key);
     omap_free(s.damaged);
-    return job->err;
+    return cmd->err;
 }

@@ -13,7 +13,7 @@
 #include "admin/hold/hold.h"
 
 struct backup__volumes {
-    struct backup_job *job;
+    struct backup_cmd *cmd;
     struct buf *target; /* the path of the restore's top directory */
     struct omap *found; /* the hash of a member's path to what is known about its volume */
     struct holds *holds;
@@ -24,9 +24,9 @@ struct backup__volumes {
 
 bool backup__member_has_parity(const struct backup__member *member); /* It is the root of a parity volume. */
 
-/* Call this first, also if the job has failed. */
+/* Call this first, also if the command has failed. */
 void backup__volumes_open(struct backup__volumes *volumes);
-/* Makes the job fail if the restore would lose the member's volume or its settings (volume_fit.h). */
+/* Makes the command fail if the restore would lose the member's volume or its settings (volume_fit.h). */
 void backup__volumes_admit(struct backup__volumes *volumes, const struct backup__member *member);
 /* Call it before the first change. */
 void backup__volumes_begin(struct backup__volumes *volumes);
@@ -34,7 +34,7 @@ void backup__volumes_begin(struct backup__volumes *volumes);
  * a directory that is not yet a volume must still be empty. */
 void backup__volumes_restore(struct backup__volumes *volumes, const struct backup__member *member, uint64_t ino);
 /* Returns whether a directory above the current `path` is a volume that snapshots leave out. */
-bool backup__volumes_exclude(struct backup_job *job, struct slice path);
+bool backup__volumes_exclude(struct backup_cmd *cmd, struct slice path);
 /* Whether the restore has made a volume at the member's path that cannot be changed into what the member is. */
 bool backup__volumes_outdated(const struct backup__volumes *volumes, const struct backup__member *member);
 /* Forgets a directory that is no longer a volume. Returns whether the restore had made it one. */

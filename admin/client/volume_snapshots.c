@@ -3,7 +3,6 @@
 
 #include <stdlib.h>
 
-
 int volume_snapshots_decode(struct volume_snapshots *list)
 {
     struct reader in = reader_of(buf_slice(&list->reply));

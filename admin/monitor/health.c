@@ -11,7 +11,7 @@
 #include "admin/monitor/remedy.h"
 #include "admin/monitor/slow.h"
 #include "admin/monitor/space.h"
-#include "admin/monitor/standby.h"
+#include "admin/monitor/standby_lag.h"
 #include "admin/monitor/warnings.h"
 
 #include <inttypes.h>

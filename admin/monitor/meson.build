@@ -21,7 +21,7 @@ monitor_sources = files(
   'services.c',
   'slow.c',
   'space.c',
-  'standby.c',
+  'standby_lag.c',
   'table.c',
   'warnings.c',
 )

@@ -5,7 +5,7 @@
 
 #include "admin/client/reports/copies.h"
 #include "admin/client/member_name.h"
-#include "admin/monitor/standby.h"
+#include "admin/monitor/standby_lag.h"
 
 #define MINOR_PART 10u /* Deleting less than 1/10 of the size cannot end the warnings of a full cluster. */
 

@@ -17,7 +17,7 @@
 #include "util/text.h"
 
 struct exporter {
-    struct backup_job *job;
+    struct backup_cmd *cmd;
     struct survivors *all;
     struct survivors_export options;
     struct recover_data data;
@@ -204,8 +204,8 @@ static int choose_snapshot(struct exporter *e)
     e->is_fixed_state = !wants_latest;
     for (size_t i = 0; i < count; i++)
         if (wants_latest ? all[i].id == latest : slice_eq(all[i].name, slice_str(e->snapshot)))
-            e->job->snapshot = &all[i];
-    const struct fs_snapshot *found = e->job->snapshot;
+            e->cmd->snapshot = &all[i];
+    const struct fs_snapshot *found = e->cmd->snapshot;
     if (found && found->volume && !e->is_of_volume && kv_offline_has_rival(e->data.target->state, found))
         return refuse_rivals(e, all, count);
     if (found) return EXIT_OK;
@@ -221,7 +221,7 @@ static void show_state(const struct exporter *e)
 {
     char date[IO_DATE_MAX];
     const struct survivor *s = e->data.target;
-    const struct fs_snapshot *snapshot = e->job->snapshot;
+    const struct fs_snapshot *snapshot = e->cmd->snapshot;
     io_date((snapshot ? snapshot->time : kv_offline_time(s->state)) / (int64_t)NS_PER_S, date);
     if (snapshot)
         fprintf(stderr, "the state is from %s: the snapshot '%s' in %s\n", date, text_show(snapshot->name).text,
@@ -257,7 +257,7 @@ static void note_damaged(struct exporter *e, const char *introduction, struct sl
     buf_printf(&text, "%s, because it has lost data: ", introduction);
     text_escape(&text, path, "");
     put_u8(&text, 0);
-    e->job->warn(e->job, (const char *)text.p);
+    e->cmd->warn(e->cmd, (const char *)text.p);
     buf_free(&key);
     buf_free(&text);
 }
@@ -280,10 +280,10 @@ static int load_state(struct exporter *e, bool newest)
     return search_other_segments(e);
 }
 
-int export_open(const struct export_request *request, struct backup_job *job, struct exporter **out)
+int export_open(const struct export_request *request, struct backup_cmd *cmd, struct exporter **out)
 {
     struct exporter *e = *out = xmalloc(sizeof *e);
-    *e = (struct exporter){.job = job, .all = xmalloc(sizeof *e->all), .options.quiet = request->quiet};
+    *e = (struct exporter){.cmd = cmd, .all = xmalloc(sizeof *e->all), .options.quiet = request->quiet};
     reuse_data_buffers();
     recover_host_open(e->all);
     e->all->dry_run = true;
@@ -296,8 +296,8 @@ int export_open(const struct export_request *request, struct backup_job *job, st
     if (!e->data.target || find_stores(e) || load_state(e, request->newest)) return EXIT_FAILED;
     e->reader = recover_reader_of(&e->data);
     e->reader.offline.left_out = left_out;
-    job->offline = &e->reader.offline;
-    job->loop = e->all->loop;
+    cmd->offline = &e->reader.offline;
+    cmd->loop = e->all->loop;
     return EXIT_OK;
 }
 
@@ -327,7 +327,7 @@ int export_check_share(struct exporter *e)
     struct recover_data *d = &e->data;
     struct at_risk damaged = {0};
     const char *dir = d->target->dir;
-    const int failure = e->job->archive.skip_damaged ? EXIT_PARTIAL : EXIT_FAILED;
+    const int failure = e->cmd->archive.skip_damaged ? EXIT_PARTIAL : EXIT_FAILED;
     notice("warning: %s has only a share of the data with parity, and cannot give those files back by itself. To check "
            "the files, give at least %u directories to --from-survivor",
            dir, recover_columns_needed(d));
@@ -356,7 +356,7 @@ static void found_unreadable(struct backup_check *check, struct slice path)
 
 static void count_progress(struct backup_check *check, uint64_t bytes)
 {
-    container_of(check, struct exporter, check)->job->progress.bytes += bytes;
+    container_of(check, struct exporter, check)->cmd->progress.bytes += bytes;
 }
 
 static bool checks_snapshots(const struct exporter *e)
@@ -366,19 +366,19 @@ static bool checks_snapshots(const struct exporter *e)
 
 static void check_snapshots(struct exporter *e)
 {
-    if (!e->job->err && checks_snapshots(e)) recover_retained_data(&e->data, e->reader.met_loss);
+    if (!e->cmd->err && checks_snapshots(e)) recover_retained_data(&e->data, e->reader.met_loss);
 }
 
-/* Makes the job fail, after it has named every damaged file. */
+/* Makes the command fail, after it has named every damaged file. */
 static void refuse_loss(struct exporter *e)
 {
-    struct backup_job *job = e->job;
-    job->err = 0;
-    job->progress = (struct backup_progress){.total_bytes = job->progress.total_bytes, .verifying = true};
+    struct backup_cmd *cmd = e->cmd;
+    cmd->err = 0;
+    cmd->progress = (struct backup_progress){.total_bytes = cmd->progress.total_bytes, .verifying = true};
     e->check = (struct backup_check){.report = found_unreadable, .progress = count_progress};
-    backup_find_unreadable(job, job->snapshot, e->path, &e->check);
+    backup_find_unreadable(cmd, cmd->snapshot, e->path, &e->check);
     check_snapshots(e);
-    backup_fail(job, -EIO, "no backup was made, because %s cannot be read; --skip-damaged saves the rest",
+    backup_fail(cmd, -EIO, "no backup was made, because %s cannot be read; --skip-damaged saves the rest",
                 e->check.unreadable ? counted(e->check.unreadable, "file", "files").text
                 : e->lacks_changes  ? "the latest changes"
                                     : "some data");
@@ -386,15 +386,15 @@ static void refuse_loss(struct exporter *e)
 
 int export_write(struct exporter *e, int fd, bool compress)
 {
-    struct backup_job *job = e->job;
-    bool is_refused = e->lacks_changes && !job->archive.skip_damaged;
-    e->data.cancelled = &job->err;
-    if (!is_refused) backup_create(job, e->path, fd, compress);
-    if (is_refused || (job->err == -EIO && e->reader.met_loss && !job->archive.skip_damaged && !job->archive.stuck))
+    struct backup_cmd *cmd = e->cmd;
+    bool is_refused = e->lacks_changes && !cmd->archive.skip_damaged;
+    e->data.cancelled = &cmd->err;
+    if (!is_refused) backup_create(cmd, e->path, fd, compress);
+    if (is_refused || (cmd->err == -EIO && e->reader.met_loss && !cmd->archive.skip_damaged && !cmd->archive.stuck))
         refuse_loss(e);
     check_snapshots(e);
     e->data.cancelled = NULL;
-    return job->err;
+    return cmd->err;
 }
 
 /* ---- the outcome ---- */
@@ -413,7 +413,7 @@ static void explain_damage(struct exporter *e)
         fputs("Other members may have that data. Give every data directory that is left to --from-survivor, and every\n"
               "data disk to --store.\n",
               stderr);
-    recover_find_restorable(&e->data, e->job->snapshot, &e->damaged, &intact);
+    recover_find_restorable(&e->data, e->cmd->snapshot, &e->damaged, &intact);
     if (intact.count) {
         restorable_print(stderr, &intact);
         fputs("To get those versions, repeat the command with --snapshot NAME --skip-damaged and another archive.\n"
@@ -443,13 +443,13 @@ static uint64_t show_damaged_snapshots(struct exporter *e)
 
 int export_conclude(struct exporter *e)
 {
-    const struct backup_job *job = e->job;
-    uint64_t snapshots = job->err == -EINTR ? 0 : show_damaged_snapshots(e);
-    if (e->damaged.records.n && job->err != -EINTR) explain_damage(e);
-    if (job->err) return fail(EXIT_FAILED, "%s", job->message);
-    if (job->damaged)
+    const struct backup_cmd *cmd = e->cmd;
+    uint64_t snapshots = cmd->err == -EINTR ? 0 : show_damaged_snapshots(e);
+    if (e->damaged.records.n && cmd->err != -EINTR) explain_damage(e);
+    if (cmd->err) return fail(EXIT_FAILED, "%s", cmd->message);
+    if (cmd->damaged)
         return fail(EXIT_PARTIAL, "the backup lacks %s%s; keep the directories and your older backups",
-                    counted(job->damaged, "damaged file", "damaged files").text,
+                    counted(cmd->damaged, "damaged file", "damaged files").text,
                     e->lacks_changes ? " and the latest changes" : "");
     if (e->lacks_changes) return fail(EXIT_PARTIAL, "the backup lacks the latest changes; keep the directories");
     if (!e->is_fixed_state && e->data.target->config.rescue->lacks_meta)

@@ -20,11 +20,11 @@ const char *export_add_store(void *request, const char *path);
 
 struct exporter;
 
-/* Loads and checks the tree, and gives the job its loop and its source. The caller closes *out in any case. */
-int export_open(const struct export_request *request, struct backup_job *job, struct exporter **out);
-/* As backup_create(), but it names every damaged file even if the job does not skip them. */
+/* Loads and checks the tree, and gives the command its loop and its source. The caller closes *out in any case. */
+int export_open(const struct export_request *request, struct backup_cmd *cmd, struct exporter **out);
+/* As backup_create(), but it names every damaged file even if the command does not skip them. */
 int export_write(struct exporter *e, int fd, bool compress);
-/* Reports the outcome of the job, and returns the command's exit code. */
+/* Reports the outcome of the command, and returns the command's exit code. */
 int export_conclude(struct exporter *e);
 /* Returns whether the command checks one directory of a cluster with parity. It then calls export_check_share(), which
  * returns an exit code, instead of writing an archive. */

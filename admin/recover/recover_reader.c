@@ -81,9 +81,9 @@ void recover_find_restorable(struct recover_data *data, const struct fs_snapshot
                              struct restorable *out)
 {
     struct recover_reader reader = recover_reader_of(data);
-    struct backup_job job = {.offline = &reader.offline, .snapshot = tree};
+    struct backup_cmd cmd = {.offline = &reader.offline, .snapshot = tree};
     struct buf all = {0};
     kv_offline_snapshots(data->target->state, slice_str(""), &all);
-    restorable_find(&job, (const struct fs_snapshot *)all.p, all.n / sizeof(struct fs_snapshot), damaged, out);
+    restorable_find(&cmd, (const struct fs_snapshot *)all.p, all.n / sizeof(struct fs_snapshot), damaged, out);
     buf_free(&all);
 }

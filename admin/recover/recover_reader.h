@@ -1,4 +1,4 @@
-/* recover_reader.h - answers the queries of a backup job from the directories of stopped nodes. */
+/* recover_reader.h - answers the queries of a backup from the directories of stopped nodes. */
 #ifndef QFS_RECOVER_RECOVER_READER_H
 #define QFS_RECOVER_RECOVER_READER_H
 

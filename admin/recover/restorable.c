@@ -29,7 +29,7 @@ struct history {
 };
 
 struct search {
-    struct backup_job *job;
+    struct backup_cmd *cmd;
     const struct fs_snapshot *snapshots, *current;
     size_t count;
     const struct history *history; /* of the files that are being searched for */
@@ -89,7 +89,7 @@ static size_t history_of(struct search *s, struct slice key)
 {
     struct volume_snapshots own = {0};
     size_t position = 0;
-    if (!backup_list_volume_snapshots(s->job, key, &own.reply) && own.reply.n) volume_snapshots_decode(&own);
+    if (!backup_list_volume_snapshots(s->cmd, key, &own.reply) && own.reply.n) volume_snapshots_decode(&own);
     if (own.history.count == 0) own.history = (struct kv_volume_history){0};
     while (history_at(s, position) && history_at(s, position)->own.history.volume != own.history.volume) position++;
     if (history_at(s, position)) {
@@ -110,18 +110,18 @@ static void search_path(void *search, const struct kv_at_risk *record)
     struct search *s = search;
     struct backup_version version = {0};
     struct fs_attr now;
-    if (record->is_snapshot || record->name.n > FS_KEY_MAX || s->job->err) return;
+    if (record->is_snapshot || record->name.n > FS_KEY_MAX || s->cmd->err) return;
     char *path = str_printf("%.*s", (int)record->name.n, (const char *)record->name.p);
-    backup_find(s->job, s->job->snapshot, path, &now, NULL);
+    backup_find(s->cmd, s->cmd->snapshot, path, &now, NULL);
     struct restorable_file file = {.path = path, .ino = now.ino, .history = history_of(s, record->name)};
     s->history = history_at(s, file.history);
     const struct buf *all = &s->history->all;
     struct backup_cluster_history h =
-        backup_cluster_history(s->job, (const struct fs_snapshot *)all->p, all->n / sizeof(struct fs_snapshot), path);
+        backup_cluster_history(s->cmd, (const struct fs_snapshot *)all->p, all->n / sizeof(struct fs_snapshot), path);
     bool is_found = now.ino && backup_find_readable(&h.history, false, &(struct backup_check){0}, &version) == 0;
     const struct fs_snapshot *snapshot = is_found ? backup_snapshot_of(&h, version.age) : NULL;
     /* After a rotation of names, the path has another file in the snapshot. */
-    if (snapshot && (version.attr.ino == now.ino || !backup_has_moved(s->job, snapshot, now.ino, path))) {
+    if (snapshot && (version.attr.ino == now.ino || !backup_has_moved(s->cmd, snapshot, now.ino, path))) {
         set_snapshot(s, &file, snapshot);
         note_version(s, now.ino, snapshot, path);
     }
@@ -133,7 +133,7 @@ static void try_former_path(void *search, uint64_t ino, const char *former)
     struct search *s = search;
     struct backup_check check = {0};
     omap_del(s->moved, key_of(&ino));
-    if (!backup_find_unreadable(s->job, s->current, former, &check) && !check.unreadable)
+    if (!backup_find_unreadable(s->cmd, s->current, former, &check) && !check.unreadable)
         note_version(s, ino, s->current, former);
 }
 
@@ -143,14 +143,14 @@ static void search_renamed(struct search *s, size_t history, const struct fs_sna
     const struct slice volume_key = snapshot->volume ? s->history->own.history.key : slice_str("");
     s->current = snapshot;
     s->moved = omap_new();
-    for (size_t i = 0; i < s->list->count && !s->job->err; i++) {
+    for (size_t i = 0; i < s->list->count && !s->cmd->err; i++) {
         const struct restorable_file *file = &s->list->files[i];
         if (!file->ino || file->history != history || omap_get(s->versions, key_of(&file->ino), &(struct slice){0}))
             continue;
-        if (backup_has_moved(s->job, snapshot, file->ino, file->path))
+        if (backup_has_moved(s->cmd, snapshot, file->ino, file->path))
             omap_put(s->moved, key_of(&file->ino), slice_str(""));
     }
-    if (omap_count(s->moved)) backup_find_names(s->job, snapshot, volume_key, s->moved, try_former_path, s);
+    if (omap_count(s->moved)) backup_find_names(s->cmd, snapshot, volume_key, s->moved, try_former_path, s);
     omap_free(s->moved);
 }
 
@@ -185,11 +185,11 @@ static void conclude(struct search *s)
     if (kept) qsort(s->list->files, kept, sizeof *s->list->files, by_snapshot);
 }
 
-void restorable_find(struct backup_job *job, const struct fs_snapshot *snapshots, size_t count,
+void restorable_find(struct backup_cmd *cmd, const struct fs_snapshot *snapshots, size_t count,
                      const struct at_risk *damaged, struct restorable *out)
 {
     *out = (struct restorable){.by_path = omap_new()};
-    struct search s = {.job = job, .snapshots = snapshots, .count = count, .list = out, .versions = omap_new()};
+    struct search s = {.cmd = cmd, .snapshots = snapshots, .count = count, .list = out, .versions = omap_new()};
     at_risk_each(damaged, search_path, &s);
     out->files = (struct restorable_file *)s.files.p;
     out->count = s.files.n / sizeof *out->files;
@@ -205,8 +205,8 @@ void restorable_find(struct backup_job *job, const struct fs_snapshot *snapshots
     }
     buf_free(&s.histories);
     omap_free(s.versions);
-    out->incomplete = job->err != 0;
-    if (job->err) fail(EXIT_FAILED, "not all snapshots were searched for intact versions: %s", job->message);
+    out->incomplete = cmd->err != 0;
+    if (cmd->err) fail(EXIT_FAILED, "not all snapshots were searched for intact versions: %s", cmd->message);
 }
 
 struct slice restorable_snapshot(const struct restorable *list, struct slice path)

@@ -13,9 +13,9 @@ struct restorable {
     bool incomplete;      /* The search has failed, so further files may have an intact version. */
 };
 
-/* The damaged paths are those of job->snapshot, or of the present tree. It searches the given snapshots of the cluster,
+/* The damaged paths are those of cmd->snapshot, or of the present tree. It searches the given snapshots of the cluster,
  * and those of the files' volumes. */
-void restorable_find(struct backup_job *job, const struct fs_snapshot *snapshots, size_t count,
+void restorable_find(struct backup_cmd *cmd, const struct fs_snapshot *snapshots, size_t count,
                      const struct at_risk *damaged, struct restorable *out);
 /* Returns the name of the snapshot for a path of the damaged list, which is empty if there is none. */
 struct slice restorable_snapshot(const struct restorable *list, struct slice path);

@@ -266,7 +266,7 @@ static int correct_locations(struct setup *s)
 
 int settings_correct(struct setup *s)
 {
-    struct machine *m = &s->machine, trial = *m;
+    struct machine *m = &s->machine, copy = *m;
     if (s->request.witness && !m->witness)
         return fail(EXIT_FAILED,
                     "%s is already set up without --witness, and was left unchanged; run `quorumfs leave%s`, and join "
@@ -274,7 +274,7 @@ int settings_correct(struct setup *s)
                     machine_subject(m), machine_option(m).text);
     if (m->no_mount && s->request.mount_options && !s->request.mount)
         return usage_error(s->request.command, "%s has no mount, so --mount-options needs --mount", machine_subject(m));
-    int code = stores_choose(s, &trial); /* A bad store or a busy mount is refused before anything else changes. */
+    int code = stores_choose(s, &copy); /* A bad store or a busy mount is refused before anything else changes. */
     if (!code && m->stage >= STAGE_MEMBER && (s->request.no_mount || changes_mount_options(s))) code = unmount_check(m);
     if (!code) code = correct_locations(s);
     if (!code) code = stores_correct(s);

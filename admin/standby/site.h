@@ -3,7 +3,7 @@
 #define QFS_ADMIN_STANDBY_SITE_H
 
 #include "admin/client/cluster.h"
-#include "admin/standby/transfer/standby.h"
+#include "admin/standby/transfer/transfer.h"
 
 #define SITE_PATIENCE_MS 30000U
 

@@ -7,7 +7,7 @@
 
 #include "admin/client/reports/diagnose.h"
 #include "admin/client/member_name.h"
-#include "admin/monitor/standby.h"
+#include "admin/monitor/standby_lag.h"
 #include "cli/admin/scrub_damage.h"
 #include "cli/options.h"
 #include "util/json.h"

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "admin/monitor/report.h"
-#include "admin/monitor/standby.h"
+#include "admin/monitor/standby_lag.h"
 #include "cli/backup/catalog.h"
 #include "kv/path.h"
 #include "util/json.h"
@@ -16,7 +16,7 @@ void scrub_damage_search(const struct cluster *cluster, uint64_t timeout_ms, con
     struct cli_client client;
     struct catalog catalog;
     cli_client_open(&client, cluster, "scrub");
-    struct backup_job job = {.loop = client.loop, .kv = client.kv, .timeout_ms = timeout_ms};
+    struct backup_cmd job = {.loop = client.loop, .kv = client.kv, .timeout_ms = timeout_ms};
     *out = (struct restorable){.incomplete = catalog_load(&catalog, &client, timeout_ms, 0) != EXIT_OK};
     if (!out->incomplete) restorable_find(&job, catalog.snapshots, catalog.count, list, out);
     catalog_free(&catalog);

@@ -14,7 +14,7 @@
 #include "cli/admin/scrub.h"
 #include "cli/admin/status_clear.h"
 #include "admin/client/member_name.h"
-#include "admin/monitor/standby.h"
+#include "admin/monitor/standby_lag.h"
 #include "util/json.h"
 
 #include <jansson.h>

@@ -40,7 +40,8 @@ static int find_start(struct cli_tree *tree, const char *path, struct fs_attr *a
     buf_append(&tree->start, path, alias);
     if (tree->path.n) put_u8(&tree->start, '/');
     put_bytes(&tree->start, buf_slice(&tree->path));
-    int err = volumes_walk_with((struct kv_waiter){.arg = tree, .wait = look_up}, buf_slice(&tree->start), KV_PATH_FIND, at);
+    int err =
+        volumes_walk_with((struct kv_waiter){.arg = tree, .wait = look_up}, buf_slice(&tree->start), KV_PATH_FIND, at);
     if (err == -ETIMEDOUT) return fail(EXIT_UNREACHABLE, NO_ANSWER_TEXT);
     if (S_ISLNK(at->mode)) return FOUND_LINK;
     if (err) return fail(EXIT_FAILED, "cannot find %s in the cluster: %s", shown.text, err_text(err));

@@ -61,7 +61,7 @@ static void put_command(struct line *l, const struct choice *first, const struct
     const struct rollback *r = l->rollback;
     buf_printf(&l->text, "%squorumfs %s", l->text.n ? " && " : "",
                r->of_volume ? "volume rollback" : "undelete --replace");
-    if (r->resolver->job->copy.despite_locks) put_word(l, "--force");
+    if (r->resolver->cmd->copy.despite_locks) put_word(l, "--force");
     if (r->no_verify) put_word(l, "--no-verify");
     if (l->no_undo) put_word(l, "--no-undo");
     put_client_options(l);

@@ -58,7 +58,7 @@ struct command {
     char snapshot_in_path[FS_NAME_MAX + 1];
     char path[PATH_MAX]; /* `dir` as a path in the cluster */
     struct cli_client client;
-    struct backup_job job;
+    struct backup_cmd cmd;
     struct backup_meter meter;
     bool replaces, no_undo;
     struct replacing *replacing; /* NULL without --replace */
@@ -74,14 +74,14 @@ enum { OFFLINE = 1 }; /* the tag of the options that --verify can use */
 static const struct option_row backup_options[] = {
     OPTION_CLIENT(FIELD(spec)),
     {"--path DIR", OPTION_PATH, FIELD(dir), "archive only the contents of this directory of the cluster", .once = true},
-    {"--timeout TIME", OPTION_TIME, FIELD(job.timeout_ms), TIMEOUT_HELP},
+    {"--timeout TIME", OPTION_TIME, FIELD(cmd.timeout_ms), TIMEOUT_HELP},
     {"--snapshot NAME", OPTION_TEXT, FIELD(snapshot), "archive this named snapshot instead of the current tree",
      .once = true},
     {"--since OLDER", OPTION_TEXT, FIELD(since), "write an increment: only what changed after the snapshot OLDER",
      .once = true},
-    {"--stall-timeout TIME", OPTION_TIME, FIELD(job.archive.stall_ms),
+    {"--stall-timeout TIME", OPTION_TIME, FIELD(cmd.archive.stall_ms),
      "fail if the output accepts nothing for this long (default 10m; 0: no limit)"},
-    {"--skip-damaged", OPTION_ON, FIELD(job.archive.skip_damaged),
+    {"--skip-damaged", OPTION_ON, FIELD(cmd.archive.skip_damaged),
      "leave out and list the files that have lost data; the exit code is then 7"},
     {"--from-survivor DIR", OPTION_CALL, FIELD(export),
      "read this data directory of a stopped node instead of a cluster; repeatable", .call = export_add_survivor},
@@ -100,12 +100,12 @@ static const struct option_row restore_options[] = {
     {"--to DIR", OPTION_PATH, FIELD(dir), "restore into this directory of the cluster, which must be empty or absent",
      .once = true},
     {"--replace", OPTION_ON, FIELD(replaces), "replace all files of the volume DIR, after taking a snapshot of it"},
-    {"--force", OPTION_ON, FIELD(job.copy.despite_locks),
+    {"--force", OPTION_ON, FIELD(cmd.copy.despite_locks),
      "with --replace: continue despite locks, and accept an archive of another path or with damaged files"},
     {"--no-undo", OPTION_ON, FIELD(no_undo),
      "with --replace: take no snapshot, so that a full cluster gets its space back"},
-    {"--files-only", OPTION_ON, FIELD(job.files_only), "restore volumes as plain directories, and set no quotas"},
-    {"--timeout TIME", OPTION_TIME, FIELD(job.timeout_ms), TIMEOUT_HELP},
+    {"--files-only", OPTION_ON, FIELD(cmd.files_only), "restore volumes as plain directories, and set no quotas"},
+    {"--timeout TIME", OPTION_TIME, FIELD(cmd.timeout_ms), TIMEOUT_HELP},
     {"-q, --quiet", OPTION_ON, FIELD(quiet), "print only errors and warnings"},
     {0},
 };
@@ -131,18 +131,18 @@ static int parse(struct command *c, int argc, char **argv, const struct command_
 {
     *c = (struct command){.name = line->name,
                           .file = "",
-                          .job = {.timeout_ms = DEFAULT_TIMEOUT_MS, .archive.stall_ms = DEFAULT_STALL_MS}};
+                          .cmd = {.timeout_ms = DEFAULT_TIMEOUT_MS, .archive.stall_ms = DEFAULT_STALL_MS}};
     int code = options_parse(line, argc, argv, c, &c->parsed);
     if (code) return code;
     if (!c->parsed.count) return usage_error(c->name, "name the archive FILE, or - for a pipe");
     c->file = c->parsed.operands[0];
     if (!c->export.ndirs && (c->export.nstores || c->export.newest))
         return usage_error(c->name, "--store and --newest need --from-survivor");
-    if (c->export.ndirs && (c->spec || c->since || c->verify || c->job.timeout_ms != DEFAULT_TIMEOUT_MS))
+    if (c->export.ndirs && (c->spec || c->since || c->verify || c->cmd.timeout_ms != DEFAULT_TIMEOUT_MS))
         return usage_error(c->name, "--from-survivor cannot be combined with -C, --since, --timeout or --verify");
-    if (c->replaces && (!c->dir || c->job.files_only))
+    if (c->replaces && (!c->dir || c->cmd.files_only))
         return usage_error(c->name, "--replace needs --to VOLUME, and cannot be combined with --files-only");
-    if (!c->replaces && (c->no_undo || c->job.copy.despite_locks))
+    if (!c->replaces && (c->no_undo || c->cmd.copy.despite_locks))
         return usage_error(c->name, "--force and --no-undo need --replace");
     if (c->export.ndirs) return 0;
     if (c->since && !c->snapshot && !c->dir) return since_needs_snapshot(c);
@@ -150,25 +150,25 @@ static int parse(struct command *c, int argc, char **argv, const struct command_
     return c->has_online_option ? usage_error(c->name, "--verify works offline and takes no option but --quiet") : 0;
 }
 
-/* ---- running a job ---- */
+/* ---- running a command ---- */
 
 /* `path` still has its part in .snapshots. */
 static int find_snapshots(struct command *c, const char *path)
 {
-    struct backup_job *job = &c->job;
+    struct backup_cmd *cmd = &c->cmd;
     const struct fs_snapshot *named = NULL;
-    int code = catalog_load_for(c->catalog, &c->client, job->timeout_ms, c->path);
+    int code = catalog_load_for(c->catalog, &c->client, cmd->timeout_ms, c->path);
     c->catalog->scope = &c->scope;
     if (!code && strcmp(c->snapshot, c->snapshot_in_path) != 0)
-        code = catalog_resolve(c->catalog, &c->client, job->timeout_ms, c->snapshot, &named);
-    job->snapshot = named;
-    if (!code && c->snapshot_in_path[0]) code = catalog_find_at(c->catalog, path, c->snapshot_in_path, &job->snapshot);
-    if (!code && named && named != job->snapshot)
+        code = catalog_resolve(c->catalog, &c->client, cmd->timeout_ms, c->snapshot, &named);
+    cmd->snapshot = named;
+    if (!code && c->snapshot_in_path[0]) code = catalog_find_at(c->catalog, path, c->snapshot_in_path, &cmd->snapshot);
+    if (!code && named && named != cmd->snapshot)
         return usage_error(c->name, "--path is in another snapshot than --snapshot names");
-    if (!code && c->since) code = catalog_find(c->catalog, c->since, &job->since);
-    if (!code && (backup_hold(job, job->snapshot) || (c->since && backup_hold(job, job->since))))
-        code = catalog_job_failed(job, &c->client);
-    if (code || !c->since || job->since->id < job->snapshot->id) return code;
+    if (!code && c->since) code = catalog_find(c->catalog, c->since, &cmd->since);
+    if (!code && (backup_hold(cmd, cmd->snapshot) || (c->since && backup_hold(cmd, cmd->since))))
+        code = catalog_cmd_failed(cmd, &c->client);
+    if (code || !c->since || cmd->since->id < cmd->snapshot->id) return code;
     return usage_error(c->name, "--since needs a snapshot that is older than '%s', not '%s'", c->snapshot, c->since);
 }
 
@@ -188,9 +188,9 @@ static int connect_and_locate(struct command *c, bool restores)
     bool exists = !restores && !c->snapshot && !(c->dir && strstr(c->dir, KV_SNAPSHOTS_NAME));
     const struct hold_name holder = hold_name(c->name);
     cli_client_open(&c->client, &c->scope.cluster, restores ? holder.text : c->name);
-    c->job.loop = c->client.loop;
-    c->job.kv = c->client.kv;
-    int code = scope_open(&c->scope, &c->client, c->job.timeout_ms);
+    c->cmd.loop = c->client.loop;
+    c->cmd.kv = c->client.kv;
+    int code = scope_open(&c->scope, &c->client, c->cmd.timeout_ms);
     if (!code)
         code = c->replaces ? scope_target(&c->scope, c->dir, c->path)
                            : scope_directory(&c->scope, c->dir, exists, restores ? c->path : path);
@@ -200,67 +200,67 @@ static int connect_and_locate(struct command *c, bool restores)
     return code;
 }
 
-static void print_warning(struct backup_job *job, const char *text)
+static void print_warning(struct backup_cmd *cmd, const char *text)
 {
-    backup_meter_erase(&container_of(job, struct command, job)->meter);
+    backup_meter_erase(&container_of(cmd, struct command, cmd)->meter);
     notice("warning: %s", text);
 }
 
-static void print_information(struct backup_job *job, const char *text)
+static void print_information(struct backup_cmd *cmd, const char *text)
 {
-    struct command *c = container_of(job, struct command, job);
+    struct command *c = container_of(cmd, struct command, cmd);
     backup_meter_erase(&c->meter);
     if (!c->quiet) fprintf(stderr, "%s\n", text);
 }
 
-static void start_job(struct command *c, const char *verb)
+static void start_cmd(struct command *c, const char *verb)
 {
-    if (c->verify) c->job.loop = io_loop_new();
-    c->job.warn = print_warning;
-    c->job.restore.inform = print_information;
-    catalog_job_interruptible(&c->job);
-    if (!c->quiet) backup_meter_start(&c->meter, &c->job, verb);
+    if (c->verify) c->cmd.loop = io_loop_new();
+    c->cmd.warn = print_warning;
+    c->cmd.restore.inform = print_information;
+    catalog_cmd_interruptible(&c->cmd);
+    if (!c->quiet) backup_meter_start(&c->meter, &c->cmd, verb);
 }
 
 static int report_failure(const struct command *c)
 {
-    int code = c->replacing && c->replacing->refusal ? c->replacing->refusal : catalog_job_failed(&c->job, &c->client);
-    if (c->replaces && c->job.changed)
+    int code = c->replacing && c->replacing->refusal ? c->replacing->refusal : catalog_cmd_failed(&c->cmd, &c->client);
+    if (c->replaces && c->cmd.changed)
         return fail(code, "the restore is incomplete; repeat it%s", c->replacing->undo.before ? ", or undo it" : "");
-    if (c->job.changed && getenv("KUBERNETES_SERVICE_HOST") && access(POD_TLS, F_OK) == 0)
+    if (c->cmd.changed && getenv("KUBERNETES_SERVICE_HOST") && access(POD_TLS, F_OK) == 0)
         return fail(code, "the restore is incomplete; run `quorumfs pod purge %s --force` before you retry",
                     text_word(c->dir[0] ? c->dir : "/").text);
-    return c->job.changed ? fail(code,
+    return c->cmd.changed ? fail(code,
                                  "the restore is incomplete; empty '%s' in the cluster before you retry, and use "
                                  "`quorumfs volume delete` for any volume in it",
                                  c->dir)
                           : code;
 }
 
-static int report_omitted(const struct backup_job *job)
+static int report_omitted(const struct backup_cmd *cmd)
 {
-    return fail(EXIT_PARTIAL, "the backup lacks %llu damaged file%s; %s", (unsigned long long)job->damaged,
-                job->damaged == 1 ? "" : "s",
-                job->archive.skip_damaged ? "keep your older backups, and see `quorumfs scrub --list-damaged`"
+    return fail(EXIT_PARTIAL, "the backup lacks %llu damaged file%s; %s", (unsigned long long)cmd->damaged,
+                cmd->damaged == 1 ? "" : "s",
+                cmd->archive.skip_damaged ? "keep your older backups, and see `quorumfs scrub --list-damaged`"
                                           : "it was made with --skip-damaged, and is otherwise intact");
 }
 
-static int report_omitted_volumes(const struct backup_job *job)
+static int report_omitted_volumes(const struct backup_cmd *cmd)
 {
     return fail(
         EXIT_PARTIAL,
         "the backup lacks the files of %s, and is otherwise intact. For a volume with --no-standby, back up the "
         "site that has written its files. For one with --no-scheduled-snapshots, back up the current tree, or "
         "a snapshot from `quorumfs snapshot create`",
-        counted(job->omitted, "volume", "volumes").text);
+        counted(cmd->omitted, "volume", "volumes").text);
 }
 
-static int report_unfinished(const struct backup_job *job)
+static int report_unfinished(const struct backup_cmd *cmd)
 {
     return fail(EXIT_PARTIAL,
                 "the backup may lack files of %s, and is otherwise intact; keep your older backups, and see "
                 "`quorumfs volume list`",
-                counted(job->unfinished, "unfinished volume", "unfinished volumes").text);
+                counted(cmd->unfinished, "unfinished volume", "unfinished volumes").text);
 }
 
 static void exit_now(void *code) { _exit(*(int *)code); }
@@ -271,7 +271,7 @@ static int open_survivors(struct command *c, struct exporter **exporter)
     c->export.snapshot = c->snapshot;
     c->export.file = c->file;
     c->export.quiet = c->quiet;
-    return export_open(&c->export, &c->job, exporter);
+    return export_open(&c->export, &c->cmd, exporter);
 }
 
 static int finish_export(struct command *c, struct exporter *exporter)
@@ -280,27 +280,27 @@ static int finish_export(struct command *c, struct exporter *exporter)
     signal(SIGINT, SIG_DFL); /* The search of the snapshots can take long, and leaves nothing to clean up. */
     signal(SIGTERM, SIG_DFL);
     int code = export_conclude(exporter);
-    if (!code && c->job.omitted) code = report_omitted_volumes(&c->job);
-    if (!code && c->job.unfinished) code = report_unfinished(&c->job);
-    if (c->job.archive.stuck) _exit(code);
+    if (!code && c->cmd.omitted) code = report_omitted_volumes(&c->cmd);
+    if (!code && c->cmd.unfinished) code = report_unfinished(&c->cmd);
+    if (c->cmd.archive.stuck) _exit(code);
     export_close(exporter);
     return code;
 }
 
-static int finish_job(struct command *c)
+static int finish_cmd(struct command *c)
 {
     backup_meter_stop(&c->meter);
-    int code = c->job.err ? report_failure(c) : EXIT_OK;
-    if (!code && c->job.damaged) code = report_omitted(&c->job);
-    if (!c->job.err && c->job.omitted) code = report_omitted_volumes(&c->job);
-    if (!c->job.err && c->job.unfinished) code = report_unfinished(&c->job);
+    int code = c->cmd.err ? report_failure(c) : EXIT_OK;
+    if (!code && c->cmd.damaged) code = report_omitted(&c->cmd);
+    if (!c->cmd.err && c->cmd.omitted) code = report_omitted_volumes(&c->cmd);
+    if (!c->cmd.err && c->cmd.unfinished) code = report_unfinished(&c->cmd);
     if (c->replacing) rollback_restore_end(c->replacing->rollback, &c->replacing->undo);
-    if (c->job.archive.stuck) {
-        kv_client_close(c->job.kv, clock_now(io_clock(c->job.loop)) + NS_PER_S, exit_now, &code);
-        for (;;) io_loop_run(c->job.loop);
+    if (c->cmd.archive.stuck) {
+        kv_client_close(c->cmd.kv, clock_now(io_clock(c->cmd.loop)) + NS_PER_S, exit_now, &code);
+        for (;;) io_loop_run(c->cmd.loop);
     }
     if (c->verify)
-        io_loop_free(c->job.loop);
+        io_loop_free(c->cmd.loop);
     else
         cli_client_close(&c->client);
     return code;
@@ -375,15 +375,15 @@ static int write_archive(struct command *c)
     if (!exporter) warn_if_in_cluster(c);
     signal(SIGXFSZ, SIG_IGN);
     int err = backup_file_open(&file, c->file);
-    start_job(c, "backed up");
+    start_cmd(c, "backed up");
     bool compress = suffix && strcmp(suffix, ".zst") == 0;
     if (!err)
-        err = exporter ? export_write(exporter, file.fd, compress) : backup_create(&c->job, c->dir, file.fd, compress);
+        err = exporter ? export_write(exporter, file.fd, compress) : backup_create(&c->cmd, c->dir, file.fd, compress);
     if (!err) err = backup_file_commit(&file);
-    if (err) backup_fail(&c->job, -EIO, "cannot write '%s': %s", c->file, err_text(err));
-    if (c->job.archive.stuck) file.fd = -1; /* The blocked thread still uses it. */
+    if (err) backup_fail(&c->cmd, -EIO, "cannot write '%s': %s", c->file, err_text(err));
+    if (c->cmd.archive.stuck) file.fd = -1; /* The blocked thread still uses it. */
     backup_file_close(&file);
-    return exporter ? finish_export(c, exporter) : finish_job(c);
+    return exporter ? finish_export(c, exporter) : finish_cmd(c);
 }
 
 static int open_input(const struct command *c, const char *name, struct backup_input *input)
@@ -395,24 +395,24 @@ static int open_input(const struct command *c, const char *name, struct backup_i
     return input->fd < 0 ? fail(EXIT_FAILED, "cannot open '%s': %s", name, strerror(errno)) : 0;
 }
 
-static void save_volume(struct backup_job *job, uint64_t volume, bool is_unfinished)
+static void save_volume(struct backup_cmd *cmd, uint64_t volume, bool is_unfinished)
 {
-    struct command *c = container_of(job, struct command, job);
+    struct command *c = container_of(cmd, struct command, cmd);
     struct replacing *r = c->replacing;
     backup_meter_erase(&c->meter);
     r->refusal = rollback_restore_begin(r->rollback, volume, is_unfinished, &r->undo);
-    if (r->refusal) backup_fail(job, -ECANCELED, "nothing has been changed");
-    job->advice = r->undo.advice;
+    if (r->refusal) backup_fail(cmd, -ECANCELED, "nothing has been changed");
+    cmd->advice = r->undo.advice;
 }
 
 static int run_reading(struct command *c, const struct backup_input *inputs)
 {
-    start_job(c, "restored");
+    start_cmd(c, "restored");
     if (c->verify)
-        backup_verify(&c->job, inputs[0].fd);
+        backup_verify(&c->cmd, inputs[0].fd);
     else
-        backup_restore(&c->job, inputs, (size_t)c->parsed.count, c->dir);
-    return finish_job(c);
+        backup_restore(&c->cmd, inputs, (size_t)c->parsed.count, c->dir);
+    return finish_cmd(c);
 }
 
 /* Without a snapshot, an interruption would leave neither the files nor the archive. */
@@ -431,7 +431,7 @@ static int refuse_archive_inside(struct command *c, const struct backup_input *i
 
 static int run_replacing(struct command *c, const struct backup_input *inputs)
 {
-    struct resolver resolver = {.scope = &c->scope, .client = &c->client, .job = &c->job};
+    struct resolver resolver = {.scope = &c->scope, .client = &c->client, .cmd = &c->cmd};
     struct choice volume = {.given = volume.target};
     const struct rollback rollback = {.cluster = c->spec,
                                       .identity = io_identity_path(),
@@ -443,15 +443,15 @@ static int run_replacing(struct command *c, const struct backup_input *inputs)
                                       .resolver = &resolver};
     struct replacing replacing = {.rollback = &rollback};
     cluster_path_normalize(c->path, volume.target); /* The restore refuses an invalid path. */
-    int refusal = safeguard_path(&c->client, c->job.timeout_ms, volume.target);
+    int refusal = safeguard_path(&c->client, c->cmd.timeout_ms, volume.target);
     for (int i = 0; c->no_undo && i < c->parsed.count && !refusal; i++) refusal = refuse_archive_inside(c, &inputs[i]);
     if (refusal) {
         cli_client_close(&c->client);
         return refusal;
     }
     memcpy(volume.path, volume.target, sizeof volume.path);
-    c->job.restore.before_replacing = save_volume;
-    c->job.restore.frees_space = c->no_undo;
+    c->cmd.restore.before_replacing = save_volume;
+    c->cmd.restore.frees_space = c->no_undo;
     c->replacing = &replacing;
     const int code = run_reading(c, inputs);
     c->replacing = NULL;

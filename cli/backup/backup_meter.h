@@ -5,7 +5,7 @@
 #include "admin/backup/backup.h"
 
 struct backup_meter {
-    const struct backup_job *job;
+    const struct backup_cmd *cmd;
     const char *verb; /* such as "restored" */
     struct timer timer;
     uint64_t started;
@@ -13,8 +13,8 @@ struct backup_meter {
 };
 
 /* Rewrites one line on a terminal, and otherwise prints a line every few seconds. */
-void backup_meter_start(struct backup_meter *meter, const struct backup_job *job, const char *verb);
-/* Prints a summary if the job has succeeded. Does nothing with a zeroed meter. */
+void backup_meter_start(struct backup_meter *meter, const struct backup_cmd *cmd, const char *verb);
+/* Prints a summary if the command has succeeded. Does nothing with a zeroed meter. */
 void backup_meter_stop(struct backup_meter *meter);
 /* Clears the line of a terminal for another message. */
 void backup_meter_erase(const struct backup_meter *meter);

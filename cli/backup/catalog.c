@@ -301,20 +301,20 @@ int catalog_delete(struct cli_client *client, uint64_t timeout_ms, const struct 
                     NULL);
 }
 
-int catalog_job_failed(const struct backup_job *job, const struct cli_client *client)
+int catalog_cmd_failed(const struct backup_cmd *cmd, const struct cli_client *client)
 {
-    int rejected = job->kv ? kv_client_rejected(job->kv) : 0;
+    int rejected = cmd->kv ? kv_client_rejected(cmd->kv) : 0;
     if (rejected) return fail(EXIT_FAILED, "cannot connect to the cluster: %s", err_text(rejected));
-    fail(EXIT_FAILED, "%s", job->message);
-    if (job->err != -ETIMEDOUT) return EXIT_FAILED;
+    fail(EXIT_FAILED, "%s", cmd->message);
+    if (cmd->err != -ETIMEDOUT) return EXIT_FAILED;
     cli_print_refusal(client);
-    return catalog_failed(job->err, "");
+    return catalog_failed(cmd->err, "");
 }
 
-static void on_signal(void *job, int signum) { backup_fail(job, -EINTR, "interrupted by SIG%s", sigabbrev_np(signum)); }
+static void on_signal(void *cmd, int signum) { backup_fail(cmd, -EINTR, "interrupted by SIG%s", sigabbrev_np(signum)); }
 
-void catalog_job_interruptible(struct backup_job *job)
+void catalog_cmd_interruptible(struct backup_cmd *cmd)
 {
-    io_on_signal(job->loop, SIGINT, on_signal, job);
-    io_on_signal(job->loop, SIGTERM, on_signal, job);
+    io_on_signal(cmd->loop, SIGINT, on_signal, cmd);
+    io_on_signal(cmd->loop, SIGTERM, on_signal, cmd);
 }

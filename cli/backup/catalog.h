@@ -50,9 +50,9 @@ int catalog_delete(struct cli_client *client, uint64_t timeout_ms, const struct 
 /* Explains why a request about snapshots has failed. `action` completes "cannot". */
 int catalog_failed(int err, const char *action);
 int catalog_failed_in(int err, uint64_t volume, const char *action);
-/* Explains why a job has failed. */
-int catalog_job_failed(const struct backup_job *job, const struct cli_client *client);
-/* Makes SIGINT and SIGTERM end the job. */
-void catalog_job_interruptible(struct backup_job *job);
+/* Explains why a command has failed. */
+int catalog_cmd_failed(const struct backup_cmd *cmd, const struct cli_client *client);
+/* Makes SIGINT and SIGTERM end the command. */
+void catalog_cmd_interruptible(struct backup_cmd *cmd);
 
 #endif

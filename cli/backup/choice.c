@@ -13,7 +13,7 @@ enum { STATUS_MS = 500 };
 
 static int not_found(const struct resolver *r, const struct choice *choice)
 {
-    if (r->job->err) return catalog_job_failed(r->job, r->client);
+    if (r->cmd->err) return catalog_cmd_failed(r->cmd, r->client);
     if (choice->from)
         return fail(EXIT_ABSENT, "the snapshot '%s' does not have %s; see `quorumfs undelete --list PATH`",
                     text_show(choice->from->name).text, choice->path);
@@ -26,15 +26,15 @@ static int not_found(const struct resolver *r, const struct choice *choice)
 
 static struct backup_cluster_history history_of(const struct resolver *r, const struct choice *choice)
 {
-    return backup_cluster_history(r->job, choice->catalog->snapshots, choice->catalog->count, choice->path);
+    return backup_cluster_history(r->cmd, choice->catalog->snapshots, choice->catalog->count, choice->path);
 }
 
 int choice_list(const struct resolver *r, const struct choice *choice, bool with_path)
 {
     struct backup_cluster_history h = history_of(r, choice);
     bool any = undelete_print_versions(&h.history, with_path ? choice->path : NULL);
-    if (!r->job->err) omissions_warn(r->job, choice->catalog->snapshots, choice->catalog->count, choice->path);
-    return any && !r->job->err ? 0 : not_found(r, choice);
+    if (!r->cmd->err) omissions_warn(r->cmd, choice->catalog->snapshots, choice->catalog->count, choice->path);
+    return any && !r->cmd->err ? 0 : not_found(r, choice);
 }
 
 static int choose(const struct resolver *r, struct choice *choice, bool replaces)
@@ -46,7 +46,7 @@ static int choose(const struct resolver *r, struct choice *choice, bool replaces
         return backup_version_at(&h.history, age, &choice->version) ? 0 : not_found(r, choice);
     }
     enum backup_choice made = undelete_choose(&h.history, choice->target, replaces, &choice->version);
-    if (made == BACKUP_NO_VERSION || r->job->err) return not_found(r, choice);
+    if (made == BACKUP_NO_VERSION || r->cmd->err) return not_found(r, choice);
     if (made == BACKUP_ONLY_SAVED) {
         SCOPED_TEXT name = undelete_quote(choice->version.snapshot);
         return fail(EXIT_ABSENT, "only states saved by --replace have %s; name one, as in --from %s", choice->path,
@@ -54,8 +54,8 @@ static int choose(const struct resolver *r, struct choice *choice, bool replaces
     }
     if (choice->needs_check && undelete_prefer_readable(&h.history, choice->path, replaces, &choice->version))
         choice->needs_check = false;
-    if (r->job->err)
-        return fail(catalog_job_failed(r->job, r->client), "--no-verify restores %s without reading it", choice->path);
+    if (r->cmd->err)
+        return fail(catalog_cmd_failed(r->cmd, r->client), "--no-verify restores %s without reading it", choice->path);
     choice->snapshot = backup_snapshot_of(&h, choice->version.age);
     return 0;
 }
@@ -65,17 +65,17 @@ int choice_take(const struct resolver *r, struct choice *choice, bool replaces, 
     choice->needs_check = verifies;
     int code = choose(r, choice, replaces);
     if (code) return code;
-    omap_free(r->job->copy.copied);
-    r->job->copy.copied = choice->needs_check ? omap_new() : NULL;
-    return backup_hold(r->job, choice->snapshot) ? catalog_job_failed(r->job, r->client) : 0;
+    omap_free(r->cmd->copy.copied);
+    r->cmd->copy.copied = choice->needs_check ? omap_new() : NULL;
+    return backup_hold(r->cmd, choice->snapshot) ? catalog_cmd_failed(r->cmd, r->client) : 0;
 }
 
 void choice_start(const struct resolver *r, const struct choice *choice)
 {
-    r->job->snapshot = choice->snapshot;
-    r->job->progress = (struct backup_progress){0};
-    r->job->copy.kept = 0;
-    r->job->changed = false;
+    r->cmd->snapshot = choice->snapshot;
+    r->cmd->progress = (struct backup_progress){0};
+    r->cmd->copy.kept = 0;
+    r->cmd->changed = false;
 }
 
 static bool knows_of_lost_data(const struct resolver *r)
@@ -92,18 +92,18 @@ static bool knows_of_lost_data(const struct resolver *r)
 int choice_verify(const struct resolver *r, const struct choice *choice, bool replaces)
 {
     struct backup_cluster_history h = history_of(r, choice);
-    bool reads_all = replaces && r->job->copy.copied &&
-                     (S_ISDIR(choice->version.attr.mode) ? knows_of_lost_data(r) : !omap_count(r->job->copy.copied));
-    int code = undelete_verify(&h.history, &choice->version, choice->path, replaces, r->job);
+    bool reads_all = replaces && r->cmd->copy.copied &&
+                     (S_ISDIR(choice->version.attr.mode) ? knows_of_lost_data(r) : !omap_count(r->cmd->copy.copied));
+    int code = undelete_verify(&h.history, &choice->version, choice->path, replaces, r->cmd);
     if (code || !reads_all) return code;
     undelete_warn_of_unchanged(&h.history, &choice->version, choice->path);
-    if (!r->job->err) return 0;
-    return fail(catalog_job_failed(r->job, r->client), "--no-verify restores %s without reading it", choice->path);
+    if (!r->cmd->err) return 0;
+    return fail(catalog_cmd_failed(r->cmd, r->client), "--no-verify restores %s without reading it", choice->path);
 }
 
 void choice_mention_older(const struct resolver *r, const struct choice *choice, bool replaces)
 {
     struct backup_cluster_history h = history_of(r, choice);
     undelete_mention_older(&h.history, &choice->version, choice->path, replaces);
-    if (r->job->err != -EINTR) r->job->err = 0;
+    if (r->cmd->err != -EINTR) r->cmd->err = 0;
 }

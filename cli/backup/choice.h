@@ -23,7 +23,7 @@ struct choice {
 /* Chooses the snapshot, and keeps the schedule from deleting it. With `replaces`, the states that earlier replacements
  * have saved are used only by name. */
 int choice_take(const struct resolver *r, struct choice *choice, bool replaces, bool verifies);
-/* Prepares the job for the work on this path. */
+/* Prepares the command for the work on this path. */
 void choice_start(const struct resolver *r, const struct choice *choice);
 /* See undelete_verify(). */
 int choice_verify(const struct resolver *r, const struct choice *choice, bool replaces);

@@ -44,19 +44,19 @@ static bool is_file_lock(const struct kv_lock *lock)
 }
 
 /* The list has at most one name of each file. */
-int in_use_suspect(struct cli_client *client, struct backup_job *job, const char *path)
+int in_use_suspect(struct cli_client *client, struct backup_cmd *cmd, const char *path)
 {
     SCOPED_BUF entries = {0}, elsewhere = {0};
     struct kv_lock_entry entry;
     uint64_t previous = 0;
-    int found = lock_list_fetch(client, job->timeout_ms, &entries);
+    int found = lock_list_fetch(client, cmd->timeout_ms, &entries);
     if (found > 0) found = 0;
     for (struct reader in = reader_of(buf_slice(&entries)); !found && kv_lock_entry_next(&in, &entry);) {
         if (!is_file_lock(&entry.lock) || kv_locked_file(entry.ino) == previous) continue;
         found = !entry.path.n || kv_path_contains(slice_str(path + 1), entry.path);
         put_u64(&elsewhere, previous = kv_locked_file(entry.ino));
     }
-    if (!found) found = backup_any_linked(job, buf_slice(&elsewhere));
+    if (!found) found = backup_any_linked(cmd, buf_slice(&elsewhere));
     return found;
 }
 

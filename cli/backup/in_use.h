@@ -6,7 +6,7 @@
 #include "cli/cli.h"
 
 /* Returns 0 if no file at or below `path` can be locked, 1 if one may be, or an error. */
-int in_use_suspect(struct cli_client *client, struct backup_job *job, const char *path);
+int in_use_suspect(struct cli_client *client, struct backup_cmd *cmd, const char *path);
 
 /* Prints the lock holders of `files`, which are u64 inode numbers and get sorted. Each line starts with `prefix`.
  * Returns the number of lock holders, or an error. */

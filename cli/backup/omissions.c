@@ -12,14 +12,14 @@
 #include "kv/path.h"
 #include "util/text.h"
 
-int omissions_find(struct backup_job *job, const struct fs_snapshot *snapshots, size_t count,
+int omissions_find(struct backup_cmd *cmd, const struct fs_snapshot *snapshots, size_t count,
                    backup_omission_fn *report, void *ctx)
 {
     char path[PATH_MAX];
     struct fs_attr own = {0};
     snprintf(path, sizeof path, "/%s", cli_identity_volume());
-    if (path[1] && backup_find(job, NULL, path, &own, NULL)) return job->err;
-    return backup_find_omitted(job, snapshots, count, own.ino, report, ctx);
+    if (path[1] && backup_find(cmd, NULL, path, &own, NULL)) return cmd->err;
+    return backup_find_omitted(cmd, snapshots, count, own.ino, report, ctx);
 }
 
 void omissions_put_name(struct buf *out, const struct backup_omission *o)
@@ -52,10 +52,10 @@ static void warn(void *ctx, const struct backup_omission *o)
         notice("warning: all snapshots omit the files of the volume %s", (const char *)name.p);
 }
 
-int omissions_warn(struct backup_job *job, const struct fs_snapshot *snapshots, size_t count, const char *path)
+int omissions_warn(struct backup_cmd *cmd, const struct fs_snapshot *snapshots, size_t count, const char *path)
 {
     struct warning w = {slice_str(path + (path[0] == '/')), omap_new()};
-    omissions_find(job, snapshots, count, warn, &w);
+    omissions_find(cmd, snapshots, count, warn, &w);
     omap_free(w.named);
-    return job->err;
+    return cmd->err;
 }

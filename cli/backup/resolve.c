@@ -26,20 +26,20 @@ struct catalog_list {
     struct catalog_list *next;
 };
 
-int resolver_open(struct resolver *r, struct scope *scope, struct cli_client *client, struct backup_job *job)
+int resolver_open(struct resolver *r, struct scope *scope, struct cli_client *client, struct backup_cmd *cmd)
 {
-    *r = (struct resolver){scope, client, job, xcalloc(1, sizeof *r->catalogs)};
-    job->loop = client->loop;
-    job->kv = client->kv;
-    job->holds = holds_new(job->loop, job->kv, job->timeout_ms);
-    const int code = catalog_load(&r->catalogs->catalog, client, job->timeout_ms, 0);
+    *r = (struct resolver){scope, client, cmd, xcalloc(1, sizeof *r->catalogs)};
+    cmd->loop = client->loop;
+    cmd->kv = client->kv;
+    cmd->holds = holds_new(cmd->loop, cmd->kv, cmd->timeout_ms);
+    const int code = catalog_load(&r->catalogs->catalog, client, cmd->timeout_ms, 0);
     r->catalogs->catalog.scope = scope;
     return code;
 }
 
 void resolver_free(struct resolver *r)
 {
-    if (r->job) holds_free(r->job->holds);
+    if (r->cmd) holds_free(r->cmd->holds);
     for (struct catalog_list *first; (first = r->catalogs); free(first)) {
         r->catalogs = first->next;
         catalog_free(&first->catalog);
@@ -54,13 +54,13 @@ int resolver_catalog(const struct resolver *r, const char *path, const struct ca
         at = &(*at)->next;
     *out = *at ? &(*at)->catalog : &r->catalogs->catalog;
     if (*at) return 0;
-    const int err = volume_snapshots_fetch(r->client, r->job->timeout_ms, 0, path, &own);
+    const int err = volume_snapshots_fetch(r->client, r->cmd->timeout_ms, 0, path, &own);
     const bool has_own = own.history.count > 0;
     volume_snapshots_free(&own);
     if (!has_own) return err && err != -EACCES ? catalog_failed(err, "list the snapshots") : 0;
     *at = xcalloc(1, sizeof **at);
     *out = &(*at)->catalog;
-    const int code = catalog_load_for(&(*at)->catalog, r->client, r->job->timeout_ms, path);
+    const int code = catalog_load_for(&(*at)->catalog, r->client, r->cmd->timeout_ms, path);
     (*at)->catalog.scope = r->scope;
     if (!code && (*out)->of_volume.history.key.n) return 0;
     catalog_free(&(*at)->catalog);
@@ -82,13 +82,13 @@ char *resolve_absolute(const char *given)
 static int read_cluster_link(const struct resolver *r, const char *path, struct buf *target)
 {
     struct fs_attr attr;
-    int err = backup_find(r->job, NULL, path, &attr, target);
+    int err = backup_find(r->cmd, NULL, path, &attr, target);
     const struct catalog *catalog = NULL;
     const int code = err == -ENOENT ? resolver_catalog(r, path, &catalog) : 0;
     if (code) return code;
     for (size_t i = catalog ? catalog->count : 0; err == -ENOENT && i-- > 0;)
-        err = backup_find(r->job, &catalog->snapshots[i], path, &attr, target);
-    return r->job->err ? catalog_job_failed(r->job, r->client) : 0;
+        err = backup_find(r->cmd, &catalog->snapshots[i], path, &attr, target);
+    return r->cmd->err ? catalog_cmd_failed(r->cmd, r->client) : 0;
 }
 
 static int read_link(struct walk *w, struct buf *target)

@@ -11,13 +11,13 @@
 struct resolver {
     struct scope *scope;
     struct cli_client *client;
-    struct backup_job *job;
+    struct backup_cmd *cmd;
     struct catalog_list *catalogs; /* the cluster's, and then those of the volumes that have been met */
 };
 
-/* Connects the job to the client, and loads the cluster's snapshots. Returns an exit code. The caller frees the
+/* Connects the command to the client, and loads the cluster's snapshots. Returns an exit code. The caller frees the
  * resolver in any case, before it closes the client. */
-int resolver_open(struct resolver *r, struct scope *scope, struct cli_client *client, struct backup_job *job);
+int resolver_open(struct resolver *r, struct scope *scope, struct cli_client *client, struct backup_cmd *cmd);
 void resolver_free(struct resolver *r);
 /* Finds the snapshots that can have a path of the cluster, as catalog_load_for() does. Returns an exit code. */
 int resolver_catalog(const struct resolver *r, const char *path, const struct catalog **out);

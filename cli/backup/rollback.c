@@ -21,7 +21,7 @@ enum { SAME_SECOND_MAX = 100, WAIT_STEP_MS = 250 };
 
 struct run {
     const struct rollback *r;
-    struct backup_job *job;
+    struct backup_cmd *cmd;
     struct cli_client *client;
     struct choice *choices;
     size_t count;
@@ -29,7 +29,7 @@ struct run {
     uint64_t wait_ns; /* for the holders of keys to stop */
     uint64_t session; /* of the client when it suspended the locking of keys, or 0 */
     struct rollback_holds holds;
-    struct catalog saved; /* has job->since */
+    struct catalog saved; /* has cmd->since */
     char *remedy;         /* for those who find a volume unfinished */
 };
 
@@ -64,9 +64,9 @@ static int check_replacement(struct run *c, size_t at)
     if (c->r->dry_run)
         notice("the changes that would make %s equal to the snapshot '%s' of %s:", choice->target,
                text_show(choice->snapshot->name).text, io_date(choice->version.taken_s, date));
-    if (backup_replace_check(c->job, choice->path, c->r->dry_run ? print_change : NULL, choice))
-        return catalog_job_failed(c->job, c->client);
-    c->changes += c->job->progress.entries;
+    if (backup_replace_check(c->cmd, choice->path, c->r->dry_run ? print_change : NULL, choice))
+        return catalog_cmd_failed(c->cmd, c->client);
+    c->changes += c->cmd->progress.entries;
     return choice_verify(c->r->resolver, choice, true);
 }
 
@@ -76,11 +76,11 @@ static int report_file_locks(struct run *c, const char *prefix)
     SCOPED_BUF files = {0};
     int status = 0;
     for (size_t i = 0; i < c->count && status >= 0; i++) {
-        status = in_use_suspect(c->client, c->job, c->choices[i].target);
+        status = in_use_suspect(c->client, c->cmd, c->choices[i].target);
         choice_start(c->r->resolver, &c->choices[i]);
-        if (status > 0) status = backup_replace_files(c->job, c->choices[i].path, &files);
+        if (status > 0) status = backup_replace_files(c->cmd, c->choices[i].path, &files);
     }
-    if (status >= 0) status = in_use_report(c->client, c->job->timeout_ms, &files, prefix);
+    if (status >= 0) status = in_use_report(c->client, c->cmd->timeout_ms, &files, prefix);
     return status;
 }
 
@@ -88,13 +88,13 @@ static int report_file_locks(struct run *c, const char *prefix)
  * identity, which can only make a dry run, may not list locks. */
 static int check_locks(struct run *c)
 {
-    bool refuses = !c->job->copy.despite_locks && !c->r->dry_run;
+    bool refuses = !c->cmd->copy.despite_locks && !c->r->dry_run;
     if (!c->changes || cli_identity_volume()[0]) return 0;
     const char *prefix = refuses ? "" : "warning: ";
     int holders = report_file_locks(c, prefix);
-    if (c->job->err) return catalog_job_failed(c->job, c->client);
+    if (c->cmd->err) return catalog_cmd_failed(c->cmd, c->client);
     for (size_t i = 0; i < c->count && holders >= 0; i++) {
-        int keys = in_use_report_keys(c->client, c->job->timeout_ms, c->choices[i].target, prefix);
+        int keys = in_use_report_keys(c->client, c->cmd->timeout_ms, c->choices[i].target, prefix);
         holders = keys < 0 ? keys : holders + keys;
     }
     if (!holders || !refuses) return 0;
@@ -111,7 +111,7 @@ static int suspend_key_locking(struct run *c)
     if (!c->changes || c->r->dry_run) return 0;
     c->session = kv_client_session(c->client->kv);
     for (size_t i = 0; i < c->count && !err; i++)
-        err = in_use_suspend_locking(c->client, c->job->timeout_ms, c->choices[i].target, &c->wait_ns);
+        err = in_use_suspend_locking(c->client, c->cmd->timeout_ms, c->choices[i].target, &c->wait_ns);
     return err ? fail(catalog_failed(err, "begin the rollback"), "nothing has been changed") : 0;
 }
 
@@ -119,13 +119,13 @@ static int suspend_key_locking(struct run *c)
 static int stop_key_holders(struct run *c)
 {
     int err = 0;
-    for (size_t i = 0; i < c->count && c->changes && c->job->copy.despite_locks && !err; i++)
-        err = in_use_end_sessions(c->client, c->job->timeout_ms, c->choices[i].target, &c->wait_ns);
+    for (size_t i = 0; i < c->count && c->changes && c->cmd->copy.despite_locks && !err; i++)
+        err = in_use_end_sessions(c->client, c->cmd->timeout_ms, c->choices[i].target, &c->wait_ns);
     if (!err && c->wait_ns >= NS_PER_S)
         notice("waiting %u s for the programs that held keys there to stop", (unsigned)(c->wait_ns / NS_PER_S));
-    for (uint64_t ms = 0; ms * NS_PER_MS < c->wait_ns && !err && !c->job->err; ms += WAIT_STEP_MS) {
+    for (uint64_t ms = 0; ms * NS_PER_MS < c->wait_ns && !err && !c->cmd->err; ms += WAIT_STEP_MS) {
         pause_ms(WAIT_STEP_MS);
-        err = cli_call(c->client, &(struct kv_op){.code = KV_SESSION_KEEP}, c->job->timeout_ms, NULL, NULL);
+        err = cli_call(c->client, &(struct kv_op){.code = KV_SESSION_KEEP}, c->cmd->timeout_ms, NULL, NULL);
     }
     return err ? catalog_failed(err, "end the locks on keys") : 0;
 }
@@ -135,7 +135,7 @@ static int check_no_successor(struct run *c)
 {
     if (!c->changes || kv_client_session(c->client->kv) == c->session) return 0;
     for (size_t i = 0; i < c->count; i++)
-        if (in_use_report_keys(c->client, c->job->timeout_ms, c->choices[i].target, "") > 0)
+        if (in_use_report_keys(c->client, c->cmd->timeout_ms, c->choices[i].target, "") > 0)
             return fail(EXIT_FAILED, "that program has started during the rollback; stop it, and repeat the command");
     return 0;
 }
@@ -147,8 +147,8 @@ static int check_no_successor(struct run *c)
 static uint32_t earlier_attempt(struct run *c)
 {
     uint32_t oldest = 0;
-    for (size_t i = 0; i < c->count && !c->job->err; i++) {
-        uint32_t id = backup_undo_point(c->job, c->choices[i].target);
+    for (size_t i = 0; i < c->count && !c->cmd->err; i++) {
+        uint32_t id = backup_undo_point(c->cmd, c->choices[i].target);
         if (id >= c->choices[i].snapshot->id && (!oldest || id < oldest)) oldest = id;
     }
     return oldest;
@@ -166,17 +166,17 @@ static int save_present(struct run *c)
     for (unsigned n = 1; err == -EEXIST && n <= SAME_SECOND_MAX; n++) {
         int length = snprintf(name, sizeof name, BACKUP_SAVED_PREFIX "%s", stamp);
         if (n > 1) snprintf(name + length, sizeof name - (size_t)length, "-%u", n);
-        err = catalog_check_name(c->client, c->job->timeout_ms, c->holds.only, name, NULL);
-        if (!err) err = catalog_create_in(c->client, c->job->timeout_ms, c->holds.only, name, &reply);
+        err = catalog_check_name(c->client, c->cmd->timeout_ms, c->holds.only, name, NULL);
+        if (!err) err = catalog_create_in(c->client, c->cmd->timeout_ms, c->holds.only, name, &reply);
     }
     if (err) return fail(catalog_create_in_failed(err, c->holds.only, name), "nothing has been changed");
     printf("saved the present state%s%s as the snapshot '%s'\n", c->holds.only ? " of the volume " : "",
            c->holds.only ? text_show(slice_str(c->holds.only_path)).text : "", name);
     fflush(stdout);
-    int code = c->holds.only ? catalog_load_for(&c->saved, c->client, c->job->timeout_ms, c->holds.only_path)
-                             : catalog_load(&c->saved, c->client, c->job->timeout_ms, (uint32_t)reply.off - 1);
-    if (!code) c->job->since = catalog_by_id(&c->saved, (uint32_t)reply.off);
-    return code || c->job->since ? code : fail(EXIT_FAILED, "that snapshot has just been deleted; repeat the command");
+    int code = c->holds.only ? catalog_load_for(&c->saved, c->client, c->cmd->timeout_ms, c->holds.only_path)
+                             : catalog_load(&c->saved, c->client, c->cmd->timeout_ms, (uint32_t)reply.off - 1);
+    if (!code) c->cmd->since = catalog_by_id(&c->saved, (uint32_t)reply.off);
+    return code || c->cmd->since ? code : fail(EXIT_FAILED, "that snapshot has just been deleted; repeat the command");
 }
 
 /* A snapshot of what a failed restore has written would only keep the disks full. The catalog has that of the first
@@ -185,7 +185,7 @@ static bool needs_saving(struct run *c, const struct catalog *catalog, uint32_t 
 {
     if (c->r->no_undo) return false;
     if (!earlier || !c->holds.only || !catalog_by_id(catalog, earlier) ||
-        !backup_has_only_leftovers(c->job, c->holds.only, c->holds.only_path))
+        !backup_has_only_leftovers(c->cmd, c->holds.only, c->holds.only_path))
         return true;
     notice("note: no snapshot is taken, because nobody has written to the volume since its restore failed");
     return false;
@@ -194,7 +194,7 @@ static bool needs_saving(struct run *c, const struct catalog *catalog, uint32_t 
 /* Returns the state before the first attempt, or NULL if no snapshot has it. */
 static const struct fs_snapshot *find_first_state(struct run *c, uint32_t earlier)
 {
-    const struct fs_snapshot *before = earlier ? NULL : c->job->since;
+    const struct fs_snapshot *before = earlier ? NULL : c->cmd->since;
     struct fs_attr attr;
     for (size_t i = 0; earlier && !before && i < c->count; i++) before = catalog_by_id(c->choices[i].catalog, earlier);
     if (earlier && before)
@@ -204,7 +204,7 @@ static const struct fs_snapshot *find_first_state(struct run *c, uint32_t earlie
     if (earlier && !before)
         notice("note: an earlier rollback did not finish, and the snapshot of the state before it has been deleted");
     for (size_t i = 0; before && i < c->count; i++)
-        c->choices[i].was_absent = backup_find(c->job, before, c->choices[i].target, &attr, NULL) == -ENOENT;
+        c->choices[i].was_absent = backup_find(c->cmd, before, c->choices[i].target, &attr, NULL) == -ENOENT;
     return before;
 }
 
@@ -214,24 +214,24 @@ static int replace(struct run *c, const struct choice *choice)
 {
     SCOPED_TEXT advice = rollback_holds_advice(choice->target, c->remedy);
     choice_start(c->r->resolver, choice);
-    c->job->advice = advice;
-    backup_replace(c->job, choice->path);
-    c->job->advice = NULL;
-    if (c->job->err) return catalog_job_failed(c->job, c->client);
-    undelete_print_replaced(choice->target, &choice->version, c->job->progress.entries);
+    c->cmd->advice = advice;
+    backup_replace(c->cmd, choice->path);
+    c->cmd->advice = NULL;
+    if (c->cmd->err) return catalog_cmd_failed(c->cmd, c->client);
+    undelete_print_replaced(choice->target, &choice->version, c->cmd->progress.entries);
     return 0;
 }
 
 /* At every moment, one of the paths has the undo point. */
 static int replace_each(struct run *c, uint32_t undo_point, const struct choice **current)
 {
-    c->job->copy.links = omap_new();
-    if (undo_point) backup_set_undo_point(c->job, c->choices[0].target, undo_point);
+    c->cmd->copy.links = omap_new();
+    if (undo_point) backup_set_undo_point(c->cmd, c->choices[0].target, undo_point);
     for (size_t i = 0; i < c->count; i++) {
         int code = replace(c, *current = &c->choices[i]);
         if (code) return code;
-        if (i + 1 < c->count) backup_set_undo_point(c->job, c->choices[i + 1].target, undo_point);
-        backup_set_undo_point(c->job, c->choices[i].target, 0);
+        if (i + 1 < c->count) backup_set_undo_point(c->cmd, c->choices[i + 1].target, undo_point);
+        backup_set_undo_point(c->cmd, c->choices[i].target, 0);
     }
     return 0;
 }
@@ -239,19 +239,19 @@ static int replace_each(struct run *c, uint32_t undo_point, const struct choice 
 /* The new snapshot would retain whatever is deleted to make space. Returns whether it has been deleted. */
 static bool withdraw(struct run *c, const struct choice *failed, uint32_t earlier)
 {
-    struct backup_job job = *c->job;
-    if (!job.since || job.err == -ETIMEDOUT || job.err == -EINTR) return false;
-    job.err = 0;
+    struct backup_cmd cmd = *c->cmd;
+    if (!cmd.since || cmd.err == -ETIMEDOUT || cmd.err == -EINTR) return false;
+    cmd.err = 0;
     for (const struct choice *choice = c->choices; choice <= failed; choice++)
-        if (!backup_replace_withdraw(&job, choice->path)) return false;
-    if (!earlier) backup_set_undo_point(&job, failed->target, 0);
+        if (!backup_replace_withdraw(&cmd, choice->path)) return false;
+    if (!earlier) backup_set_undo_point(&cmd, failed->target, 0);
     rollback_holds_finish(&c->holds, false);
-    return catalog_delete(c->client, job.timeout_ms, job.since) == 0;
+    return catalog_delete(c->client, cmd.timeout_ms, cmd.since) == 0;
 }
 
 static void advise_on_space(struct run *c, const struct fs_snapshot *before, bool is_withdrawn)
 {
-    const struct fs_snapshot *since = is_withdrawn ? NULL : c->job->since;
+    const struct fs_snapshot *since = is_withdrawn ? NULL : c->cmd->since;
     if (before && before->id != c->choices[0].snapshot->id) advice_free_space(c->r, before, c->holds.only_path);
     if (since && since != before) advice_free_space(c->r, since, c->holds.only_path);
     if (c->r->no_undo)
@@ -262,7 +262,7 @@ static void advise_on_space(struct run *c, const struct fs_snapshot *before, boo
 
 static int replace_and_advise(struct run *c, uint32_t earlier)
 {
-    const struct fs_snapshot *before = find_first_state(c, earlier), *since = c->job->since;
+    const struct fs_snapshot *before = find_first_state(c, earlier), *since = c->cmd->since;
     const struct choice *failed = c->choices;
     c->remedy = advice_for_others(c->r, before);
     int code = rollback_holds_begin(&c->holds, c->remedy);
@@ -273,10 +273,10 @@ static int replace_and_advise(struct run *c, uint32_t earlier)
     if (is_withdrawn) fail(code, "this attempt has changed nothing, so its new snapshot has been deleted");
     if (code && (earlier || !is_withdrawn)) fail(code, "%s is incomplete", failed->target);
     if (is_withdrawn && !earlier) before = NULL;
-    if (code && c->job->err != -ESTALE) advice_complete(c->r); /* ESTALE: the snapshot has been deleted. */
+    if (code && c->cmd->err != -ESTALE) advice_complete(c->r); /* ESTALE: the snapshot has been deleted. */
     if (before && before->id != c->choices[0].snapshot->id && (code || earlier || c->changes))
         advice_undo(c->r, before);
-    if (c->job->err == -ENOSPC) advise_on_space(c, before, is_withdrawn);
+    if (c->cmd->err == -ENOSPC) advise_on_space(c, before, is_withdrawn);
     return code;
 }
 
@@ -286,10 +286,10 @@ static int check_all(struct run *c)
     if (!c->r->dry_run && cli_identity_volume()[0])
         return fail(EXIT_FAILED, "a rollback first takes a snapshot, which a confined identity cannot do; use an "
                                  "identity for the whole cluster, or restore with `quorumfs undelete --to`");
-    kept_pages_write_back(c->client, &c->r->resolver->scope->cluster, c->job->timeout_ms);
+    kept_pages_write_back(c->client, &c->r->resolver->scope->cluster, c->cmd->timeout_ms);
     for (size_t i = 0; i < c->count && !code; i++) code = check_replacement(c, i);
     for (size_t i = 0; i < c->count && !code && c->r->dry_run && !cli_identity_volume()[0]; i++)
-        in_use_report_volumes(c->client, c->job->timeout_ms, c->choices[i].target);
+        in_use_report_volumes(c->client, c->cmd->timeout_ms, c->choices[i].target);
     if (!code && !c->r->dry_run) code = rollback_holds_take(&c->holds);
     if (!code) code = suspend_key_locking(c);
     return code ? code : check_locks(c);
@@ -300,7 +300,7 @@ static int roll_back(struct run *c)
     int code = stop_key_holders(c);
     if (code) return code;
     const uint32_t earlier = earlier_attempt(c);
-    if (c->job->err) return catalog_job_failed(c->job, c->client);
+    if (c->cmd->err) return catalog_cmd_failed(c->cmd, c->client);
     if (needs_saving(c, c->choices[0].catalog, earlier)) code = save_present(c);
     if (!code) code = replace_and_advise(c, earlier);
     if (!code) code = check_no_successor(c);
@@ -312,7 +312,7 @@ static int roll_back(struct run *c)
 int rollback_run(const struct rollback *rollback)
 {
     struct run run = {.r = rollback,
-                      .job = rollback->resolver->job,
+                      .cmd = rollback->resolver->cmd,
                       .client = rollback->resolver->client,
                       .choices = rollback->choices,
                       .count = rollback->count,
@@ -321,9 +321,9 @@ int rollback_run(const struct rollback *rollback)
     if (!code && !rollback->dry_run) code = roll_back(&run);
     rollback_holds_free(&run.holds);
     catalog_free(&run.saved);
-    omap_free(run.job->copy.copied);
-    omap_free(run.job->copy.links);
-    run.job->copy.copied = run.job->copy.links = NULL;
+    omap_free(run.cmd->copy.copied);
+    omap_free(run.cmd->copy.links);
+    run.cmd->copy.copied = run.cmd->copy.links = NULL;
     free(run.remedy);
     return code;
 }
@@ -334,10 +334,10 @@ int rollback_restore_begin(const struct rollback *rollback, uint64_t volume, boo
                            struct rollback_restore *out)
 {
     struct choice *choice = rollback->choices;
-    struct backup_job *job = rollback->resolver->job;
-    const struct backup_progress progress = job->progress;
+    struct backup_cmd *cmd = rollback->resolver->cmd;
+    const struct backup_progress progress = cmd->progress;
     struct run run = {.r = rollback,
-                      .job = job,
+                      .cmd = cmd,
                       .client = rollback->resolver->client,
                       .choices = choice,
                       .count = 1,
@@ -345,13 +345,13 @@ int rollback_restore_begin(const struct rollback *rollback, uint64_t volume, boo
                       .holds.only = volume};
     check(rollback->count == 1 && !choice->snapshot);
     snprintf(run.holds.only_path, sizeof run.holds.only_path, "%s", choice->target);
-    int code = safeguard_volume(run.client, job->timeout_ms, volume);
+    int code = safeguard_volume(run.client, cmd->timeout_ms, volume);
     if (!code) code = suspend_key_locking(&run);
     if (!code) code = check_locks(&run);
     if (!code) code = stop_key_holders(&run);
-    const uint32_t earlier = !code && is_unfinished ? backup_undo_point(job, choice->target) : 0;
+    const uint32_t earlier = !code && is_unfinished ? backup_undo_point(cmd, choice->target) : 0;
     if (!code && (earlier || rollback->no_undo))
-        code = catalog_load_for(&run.saved, run.client, job->timeout_ms, choice->target);
+        code = catalog_load_for(&run.saved, run.client, cmd->timeout_ms, choice->target);
     if (!code && needs_saving(&run, &run.saved, earlier)) {
         catalog_free(&run.saved);
         run.saved = (struct catalog){0};
@@ -363,15 +363,15 @@ int rollback_restore_begin(const struct rollback *rollback, uint64_t volume, boo
     out->before = find_first_state(&run, earlier);
     out->has_begun = true;
     out->advice = advice_after_restore(rollback, out->before);
-    backup_set_undo_point(job, choice->target, earlier || !job->since ? earlier : job->since->id);
-    job->since = NULL;
-    job->progress = progress;
+    backup_set_undo_point(cmd, choice->target, earlier || !cmd->since ? earlier : cmd->since->id);
+    cmd->since = NULL;
+    cmd->progress = progress;
     return 0;
 }
 
 void rollback_restore_end(const struct rollback *rollback, const struct rollback_restore *restore)
 {
-    struct backup_job *job = rollback->resolver->job;
-    if (restore->has_begun && !job->err) backup_set_undo_point(job, rollback->choices->target, 0);
+    struct backup_cmd *cmd = rollback->resolver->cmd;
+    if (restore->has_begun && !cmd->err) backup_set_undo_point(cmd, rollback->choices->target, 0);
     if (restore->before) advice_undo(rollback, restore->before);
 }

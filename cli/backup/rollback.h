@@ -28,7 +28,7 @@ struct rollback_restore {
 /* Refuses locked files, and saves the present state of the held volume. Returns an exit code. */
 int rollback_restore_begin(const struct rollback *rollback, uint64_t volume, bool is_unfinished,
                            struct rollback_restore *out);
-/* Prints how to undo the restore, whose job has ended. */
+/* Prints how to undo the restore, whose command has ended. */
 void rollback_restore_end(const struct rollback *rollback, const struct rollback_restore *restore);
 
 #endif

@@ -18,11 +18,11 @@ struct rollback_volume {
     bool stays_unfinished; /* The snapshot has it so. */
 };
 
-static struct backup_job *job_of(const struct rollback_holds *h) { return h->rollback->resolver->job; }
+static struct backup_cmd *cmd_of(const struct rollback_holds *h) { return h->rollback->resolver->cmd; }
 
 static int call(const struct rollback_holds *h, struct kv_op op, struct buf *data)
 {
-    return cli_call(&h->rollback->volumes->client, &op, job_of(h)->timeout_ms, NULL, data);
+    return cli_call(&h->rollback->volumes->client, &op, cmd_of(h)->timeout_ms, NULL, data);
 }
 
 static void put_subject(struct buf *out, const char *path)
@@ -49,8 +49,8 @@ static bool shows_unfinished(const struct rollback_holds *h, const struct choice
     SCOPED_BUF path = {0};
     struct fs_attr root;
     buf_printf(&path, "/%.*s", (int)key.n, (const char *)key.p);
-    const bool found = backup_find(job_of(h), choice->snapshot, (const char *)path.p, &root, NULL) == 0;
-    return found && backup_unfinished(job_of(h), choice->snapshot, &root);
+    const bool found = backup_find(cmd_of(h), choice->snapshot, (const char *)path.p, &root, NULL) == 0;
+    return found && backup_unfinished(cmd_of(h), choice->snapshot, &root);
 }
 
 static void add_volume(struct rollback_holds *h, const struct kv_volume *entry, const struct choice *choice,
@@ -132,7 +132,7 @@ static int read_use(const struct rollback_holds *h, uint64_t id, struct buf *rep
 
 static int take_volume(const struct rollback_holds *h, struct rollback_volume *v)
 {
-    struct holds *holds = job_of(h)->holds;
+    struct holds *holds = cmd_of(h)->holds;
     SCOPED_BUF reply = {0}, why = {0};
     struct kv_volume_use use;
     const bool needs_hold = v->is_whole || v->is_exclusive;
@@ -158,21 +158,21 @@ static bool has_two_states(const struct rollback_holds *h, const struct rollback
 {
     const struct fs_snapshot *snapshot = h->rollback->choices->snapshot;
     struct fs_attr there;
-    return backup_find(job_of(h), snapshot, v->path, &there, NULL) == 0 && fs_untagged(there.ino) != v->id &&
-           backup_has_moved(job_of(h), snapshot, v->id, v->path);
+    return backup_find(cmd_of(h), snapshot, v->path, &there, NULL) == 0 && fs_untagged(there.ino) != v->id &&
+           backup_has_moved(cmd_of(h), snapshot, v->id, v->path);
 }
 
 static int check_volume(const struct rollback_holds *h, const struct rollback_volume *v)
 {
     const struct rollback *r = h->rollback;
-    const bool examines_source = r->of_volume && !job_of(h)->copy.despite_locks;
+    const bool examines_source = r->of_volume && !cmd_of(h)->copy.despite_locks;
     if (examines_source && has_two_states(h, v))
         return fail(EXIT_FAILED, "nothing has been changed, because that snapshot has this volume under another path, "
                                  "and other files under this one; add --force to get those files");
     if (examines_source && v->stays_unfinished)
         return fail(EXIT_FAILED, "nothing has been changed, because the volume was unfinished in that snapshot, which "
                                  "may lack files; name another one, or add --force");
-    return v->is_whole || v->is_exclusive ? safeguard_volume(&r->volumes->client, job_of(h)->timeout_ms, v->id) : 0;
+    return v->is_whole || v->is_exclusive ? safeguard_volume(&r->volumes->client, cmd_of(h)->timeout_ms, v->id) : 0;
 }
 
 int rollback_holds_take(struct rollback_holds *holds)
@@ -197,7 +197,7 @@ int rollback_holds_begin(const struct rollback_holds *holds, const char *remedy)
     for (size_t i = 0; i < holds->count && !err; i++) {
         SCOPED_TEXT advice = rollback_holds_advice(holds->all[i].path, remedy);
         err = mark(holds, holds->all[i].id, slice_str(advice));
-        if (!err && !holds->all[i].is_whole) err = backup_show_unfinished(job_of(holds), holds->all[i].id, true);
+        if (!err && !holds->all[i].is_whole) err = backup_show_unfinished(cmd_of(holds), holds->all[i].id, true);
     }
     if (err == -EBUSY) return fail(EXIT_FAILED, "a mount has just taken the volume; see `quorumfs volume list`");
     return err ? catalog_failed(err, "mark the volume as unfinished") : 0;
@@ -206,16 +206,16 @@ int rollback_holds_begin(const struct rollback_holds *holds, const char *remedy)
 static int keep_unfinished(const struct rollback_holds *h, const struct rollback_volume *v)
 {
     notice("warning: a volume at %s stays unfinished: " BACKUP_UNFINISHED_SNAPSHOT, text_show(slice_str(v->path)).text);
-    const int err = backup_show_unfinished(job_of(h), v->id, true);
+    const int err = backup_show_unfinished(cmd_of(h), v->id, true);
     return err ? err : mark(h, v->id, slice_str(BACKUP_UNFINISHED_SNAPSHOT));
 }
 
-/* A withdrawal follows a failure of the job. */
+/* A withdrawal follows a failure of the command. */
 static int unmark(const struct rollback_holds *h, const struct rollback_volume *v)
 {
-    struct backup_job job = *job_of(h);
-    job.err = 0;
-    const int err = v->is_whole ? 0 : backup_show_unfinished(&job, v->id, false);
+    struct backup_cmd cmd = *cmd_of(h);
+    cmd.err = 0;
+    const int err = v->is_whole ? 0 : backup_show_unfinished(&cmd, v->id, false);
     return err ? err : mark(h, v->id, (struct slice){0});
 }
 

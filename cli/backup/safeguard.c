@@ -36,10 +36,10 @@ int safeguard_volume(struct cli_client *client, uint64_t timeout_ms, uint64_t vo
 
 int safeguard_path(struct cli_client *client, uint64_t timeout_ms, const char *path)
 {
-    struct backup_job job = {.loop = client->loop, .kv = client->kv, .timeout_ms = timeout_ms};
+    struct backup_cmd cmd = {.loop = client->loop, .kv = client->kv, .timeout_ms = timeout_ms};
     struct fs_attr root;
-    if (backup_find(&job, NULL, path, &root, NULL) == 0) return safeguard_volume(client, timeout_ms, root.ino);
-    return job.err == -ETIMEDOUT ? catalog_job_failed(&job, client) : 0;
+    if (backup_find(&cmd, NULL, path, &root, NULL) == 0) return safeguard_volume(client, timeout_ms, root.ino);
+    return cmd.err == -ETIMEDOUT ? catalog_cmd_failed(&cmd, client) : 0;
 }
 
 /* ---- the other site ---- */

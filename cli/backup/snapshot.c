@@ -98,9 +98,9 @@ static int call(struct command *c, struct kv_op op, struct kv_reply *reply)
     return cli_call(&c->client, &op, c->timeout_ms, reply, NULL);
 }
 
-static struct backup_job job_of(const struct command *c)
+static struct backup_cmd cmd_of(const struct command *c)
 {
-    return (struct backup_job){.loop = c->client.loop, .kv = c->client.kv, .timeout_ms = c->timeout_ms};
+    return (struct backup_cmd){.loop = c->client.loop, .kv = c->client.kv, .timeout_ms = c->timeout_ms};
 }
 
 /* With --volume, the catalog has only the snapshots and the schedule of that volume. */
@@ -428,14 +428,14 @@ static int list(struct command *c)
     int code = load(c, 0);
     if (!code) code = load_when_full(c);
     if (code) return code;
-    struct backup_job job = job_of(c);
+    struct backup_cmd cmd = cmd_of(c);
     struct listing l = {.command = c, .rows = xcalloc(c->catalog.count + 1, sizeof *l.rows)};
     const bool sees_all = !c->volume && !cli_identity_volume()[0];
     int err = sees_all ? volume_snapshots_fetch_volumes(&c->client, c->timeout_ms, &l.volumes) : 0;
     if (err)
         code = catalog_failed(err, "list the snapshots");
-    else if (!c->volume && omissions_find(&job, c->catalog.snapshots, c->catalog.count, note_omission, &l))
-        code = catalog_job_failed(&job, &c->client);
+    else if (!c->volume && omissions_find(&cmd, c->catalog.snapshots, c->catalog.count, note_omission, &l))
+        code = catalog_cmd_failed(&cmd, &c->client);
     else
         (c->json ? print_json : print_table)(c, &l);
     for (size_t i = 0; i < c->catalog.count; i++) buf_free(&l.rows[i].text);
@@ -560,19 +560,19 @@ static int locate_diff(struct command *c, char path[PATH_MAX])
 static int diff(struct command *c)
 {
     char path[PATH_MAX];
-    struct backup_job job = job_of(c);
+    struct backup_cmd cmd = cmd_of(c);
     int code = locate_diff(c, path);
-    if (!code) code = catalog_resolve(&c->catalog, &c->client, c->timeout_ms, c->parsed.operands[0], &job.since);
+    if (!code) code = catalog_resolve(&c->catalog, &c->client, c->timeout_ms, c->parsed.operands[0], &cmd.since);
     if (!code && c->parsed.count > 1)
-        code = catalog_resolve(&c->catalog, &c->client, c->timeout_ms, c->parsed.operands[1], &job.snapshot);
+        code = catalog_resolve(&c->catalog, &c->client, c->timeout_ms, c->parsed.operands[1], &cmd.snapshot);
     if (code) return code;
     struct buf all = {0};
     int err =
-        c->renames ? backup_diff(&job, path, renames_collect, &all) : backup_diff(&job, path, print_difference, c);
+        c->renames ? backup_diff(&cmd, path, renames_collect, &all) : backup_diff(&cmd, path, print_difference, c);
     renames_report(&all, print_difference, print_rename, c);
-    const struct fs_snapshot both[] = {*job.since, *(job.snapshot ? job.snapshot : job.since)};
-    if (!err) err = omissions_warn(&job, both, job.snapshot ? 2 : 1, path);
-    return err ? catalog_job_failed(&job, &c->client) : 0;
+    const struct fs_snapshot both[] = {*cmd.since, *(cmd.snapshot ? cmd.snapshot : cmd.since)};
+    if (!err) err = omissions_warn(&cmd, both, cmd.snapshot ? 2 : 1, path);
+    return err ? catalog_cmd_failed(&cmd, &c->client) : 0;
 }
 
 /* ---- the command ---- */

@@ -35,7 +35,7 @@ struct command {
     struct rollback rollback; /* also has the options and the choices of a command without --replace */
     struct scope scope;
     struct volumes volumes;
-    struct backup_job job;
+    struct backup_cmd cmd;
     struct resolver resolver;
 };
 
@@ -46,17 +46,17 @@ static const struct option_row options[] = {
     {"--list", OPTION_ON, FIELD(list), "show the distinct versions, each with the newest snapshot that has it"},
     {"--from NAME", OPTION_TEXT, FIELD(from), "restore from this snapshot", .once = true},
     {"--to PATH", OPTION_PATH, FIELD(to), "restore under this path instead", .once = true},
-    {"--files-only", OPTION_ON, FIELD(job.files_only), "restore volumes as plain directories"},
+    {"--files-only", OPTION_ON, FIELD(cmd.files_only), "restore volumes as plain directories"},
     {"--replace", OPTION_ON, FIELD(replace),
      "make PATH equal to the snapshot, after taking a snapshot of the present state"},
     {"--dry-run", OPTION_ON, FIELD(rollback.dry_run), "with --replace: only list the changes"},
-    {"--force", OPTION_ON, FIELD(job.copy.despite_locks),
+    {"--force", OPTION_ON, FIELD(cmd.copy.despite_locks),
      "with --replace: continue although programs hold locks there"},
     {"--no-undo", OPTION_ON, FIELD(rollback.no_undo),
      "with --replace and --from: take no snapshot, so that a full cluster gets its space back"},
     {"--no-verify", OPTION_ON, FIELD(rollback.no_verify),
      "do not read the files to check that none of their data is lost"},
-    {"--timeout TIME", OPTION_TIME, FIELD(job.timeout_ms),
+    {"--timeout TIME", OPTION_TIME, FIELD(cmd.timeout_ms),
      "how long to wait for each reply of the cluster (default 30s)"},
     {0},
 };
@@ -73,7 +73,7 @@ static int locate(struct command *c, const char *given, struct choice *choice)
     if (!code) code = scope_split_snapshot(&c->scope, path, within, choice->path);
     if (!code) code = resolver_catalog(&c->resolver, choice->path, &choice->catalog);
     if (!code && c->from && strcmp(c->from, within) != 0)
-        code = catalog_resolve(choice->catalog, &c->volumes.client, c->job.timeout_ms, c->from, &named);
+        code = catalog_resolve(choice->catalog, &c->volumes.client, c->cmd.timeout_ms, c->from, &named);
     choice->from = named;
     if (!code && within[0]) code = catalog_find_at(choice->catalog, path, within, &choice->from);
     if (code) return code;
@@ -103,43 +103,43 @@ static char *advice_for(const struct choice *choice)
     return (char *)text.p;
 }
 
-/* A dead holder loses the target's volume, as it would to a mount. For a live one, the job's error names it. */
+/* A dead holder loses the target's volume, as it would to a mount. For a live one, the command's error names it. */
 static bool evict_holder(struct command *c, const char *target)
 {
-    struct backup_job *job = &c->job;
+    struct backup_cmd *cmd = &c->cmd;
     struct volume_snapshots around;
     SCOPED_BUF why = {0};
-    volume_snapshots_fetch(&c->volumes.client, job->timeout_ms, 0, target, &around);
+    volume_snapshots_fetch(&c->volumes.client, cmd->timeout_ms, 0, target, &around);
     const uint64_t volume = around.history.volume;
-    if (volume && hold_explain_refusal(job->loop, job->kv, volume, false, &why)) {
-        job->err = 0;
-        if (holds_take(job->holds, volume) || holds_release(job->holds, volume))
-            backup_fail(job, -EBUSY, "cannot restore '%.400s': %s", target, (const char *)why.p);
+    if (volume && hold_explain_refusal(cmd->loop, cmd->kv, volume, false, &why)) {
+        cmd->err = 0;
+        if (holds_take(cmd->holds, volume) || holds_release(cmd->holds, volume))
+            backup_fail(cmd, -EBUSY, "cannot restore '%.400s': %s", target, (const char *)why.p);
     }
     volume_snapshots_free(&around);
-    return !job->err;
+    return !cmd->err;
 }
 
 static void copy(struct command *c, struct choice *choice)
 {
     SCOPED_TEXT advice = advice_for(choice);
     choice_start(&c->resolver, choice);
-    c->job.advice = advice;
-    backup_undelete(&c->job, choice->path, choice->target);
-    c->job.advice = NULL;
+    c->cmd.advice = advice;
+    backup_undelete(&c->cmd, choice->path, choice->target);
+    c->cmd.advice = NULL;
 }
 
 /* Among several paths, one that lacks nothing is no failure, because an interrupted run may have restored it. */
 static int restore(struct command *c, struct choice *choice, bool *restored)
 {
-    const struct backup_job *job = &c->job;
+    const struct backup_cmd *cmd = &c->cmd;
     int code = choice_take(&c->resolver, choice, false, !c->rollback.no_verify);
     if (code) return code;
     copy(c, choice);
-    if (job->err == -EBUSY && evict_holder(c, choice->target)) copy(c, choice);
-    if (job->err) return undelete_print_incomplete(job, choice->target, catalog_job_failed(job, &c->volumes.client));
-    *restored |= job->progress.entries > 0;
-    undelete_print_result(job, choice->target, &choice->version);
+    if (cmd->err == -EBUSY && evict_holder(c, choice->target)) copy(c, choice);
+    if (cmd->err) return undelete_print_incomplete(cmd, choice->target, catalog_cmd_failed(cmd, &c->volumes.client));
+    *restored |= cmd->progress.entries > 0;
+    undelete_print_result(cmd, choice->target, &choice->version);
     code = choice_verify(&c->resolver, choice, false);
     if (!code && !choice->from) choice_mention_older(&c->resolver, choice, false);
     return code;
@@ -156,8 +156,8 @@ static int restore_or_list_all(struct command *c, char **paths)
         int code = locate(c, paths[i], choice);
         if (!code) code = c->list ? choice_list(&c->resolver, choice, count > 1) : restore(c, choice, &restored);
         if (code == EXIT_UNREACHABLE) return code;
-        if (c->job.err == -EINTR && (code || i + 1 < count)) return code ? code : fail(EXIT_FAILED, "interrupted");
-        c->job.err = 0;
+        if (c->cmd.err == -EINTR && (code || i + 1 < count)) return code ? code : fail(EXIT_FAILED, "interrupted");
+        c->cmd.err = 0;
         if (!first) first = code;
     }
     return first || c->list || restored ? first : EXIT_FAILED;
@@ -185,10 +185,10 @@ static int check_arguments(const struct command *c, const struct parsed_line *pa
     if (c->from && !c->from[0])
         return fail(EXIT_FAILED, "there is no snapshot named '%s'; see `quorumfs snapshot list`", c->from);
     if (c->to && c->replace) return usage_error("undelete", "--replace cannot be combined with --to");
-    if (c->job.files_only && (c->replace || c->list))
+    if (c->cmd.files_only && (c->replace || c->list))
         return usage_error("undelete", "--files-only cannot be combined with --replace or --list");
     if (c->to && parsed->count > 1) return usage_error("undelete", "--to needs a single PATH");
-    if (c->job.copy.despite_locks && !c->replace) return usage_error("undelete", "--force needs --replace");
+    if (c->cmd.copy.despite_locks && !c->replace) return usage_error("undelete", "--force needs --replace");
     if (c->rollback.no_undo && !(c->replace && c->from))
         return usage_error("undelete", "--no-undo needs --replace and --from");
     return c->rollback.dry_run && !c->replace ? usage_error("undelete", "--dry-run needs --replace") : 0;
@@ -210,7 +210,7 @@ static int run_as_user(const struct command *c, const struct parsed_line *parsed
         return fail(EXIT_FAILED,
                     "--replace takes a snapshot, which needs sudo or --identity FILE; without them, restore "
                     "the old version under another name with --to");
-    if (c->job.timeout_ms != DEFAULT_TIMEOUT_MS)
+    if (c->cmd.timeout_ms != DEFAULT_TIMEOUT_MS)
         notice("warning: --timeout has no effect, because this command waits as long as your mount does");
     return undelete_through_mount(
         &(struct undelete_request){c->from, c->to, c->list, !c->rollback.no_verify, parsed->operands, parsed->count});
@@ -219,7 +219,7 @@ static int run_as_user(const struct command *c, const struct parsed_line *parsed
 int cmd_undelete(int argc, char **argv)
 {
     struct command c = {.rollback.identity = io_identity_path(),
-                        .job = {.timeout_ms = DEFAULT_TIMEOUT_MS, .warn = undelete_warn, .copy.caller = geteuid()}};
+                        .cmd = {.timeout_ms = DEFAULT_TIMEOUT_MS, .warn = undelete_warn, .copy.caller = geteuid()}};
     struct parsed_line parsed;
     int code = options_parse(&command_line, argc, argv, &c, &parsed);
     if (!code) code = check_arguments(&c, &parsed);
@@ -230,19 +230,19 @@ int cmd_undelete(int argc, char **argv)
     const struct hold_name name = hold_name("undelete");
     struct cli_client *client = &c.volumes.client;
     cli_client_open(client, &c.scope.cluster, name.text);
-    c.volumes.timeout_ms = c.job.timeout_ms;
+    c.volumes.timeout_ms = c.cmd.timeout_ms;
     c.rollback.volumes = &c.volumes;
     c.rollback.resolver = &c.resolver;
     c.rollback.count = (size_t)parsed.count;
     c.rollback.choices = xcalloc(c.replace ? c.rollback.count : 1, sizeof *c.rollback.choices);
-    code = scope_open(&c.scope, client, c.job.timeout_ms);
-    if (!code) code = resolver_open(&c.resolver, &c.scope, client, &c.job);
-    if (!code) catalog_job_interruptible(&c.job);
+    code = scope_open(&c.scope, client, c.cmd.timeout_ms);
+    if (!code) code = resolver_open(&c.resolver, &c.scope, client, &c.cmd);
+    if (!code) catalog_cmd_interruptible(&c.cmd);
     if (!code) code = c.replace ? replace_all(&c, parsed.operands) : restore_or_list_all(&c, parsed.operands);
-    code = undelete_print_omitted(&c.job, code);
+    code = undelete_print_omitted(&c.cmd, code);
     resolver_free(&c.resolver);
     cli_client_close(client);
-    omap_free(c.job.copy.copied);
+    omap_free(c.cmd.copy.copied);
     free(c.rollback.choices);
     int flushed = kv_flush();
     return code ? code : flushed;

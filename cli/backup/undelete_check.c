@@ -42,15 +42,15 @@ static void name_file(struct backup_check *check, struct slice path)
 }
 
 int undelete_verify(struct backup_history *history, const struct backup_version *version, const char *path,
-                    bool replaces, struct backup_job *job)
+                    bool replaces, struct backup_cmd *cmd)
 {
-    struct reading r = {.check = {.only = job->copy.copied, .report = name_file, .progress = explain_delay},
+    struct reading r = {.check = {.only = cmd->copy.copied, .report = name_file, .progress = explain_delay},
                         .path = path};
-    int err = job->copy.copied && omap_count(job->copy.copied)
+    int err = cmd->copy.copied && omap_count(cmd->copy.copied)
                   ? history->ops->find_unreadable(history, version, &r.check)
                   : 0;
-    omap_free(job->copy.copied);
-    job->copy.copied = NULL;
+    omap_free(cmd->copy.copied);
+    cmd->copy.copied = NULL;
     if (err)
         return fail(EXIT_FAILED, "%s, but its data could not be verified: %s; --no-verify omits that",
                     replaces ? "the snapshot has the path" : "the copy is complete", err_text(err));

@@ -9,10 +9,10 @@
  * is known to be readable. */
 bool undelete_prefer_readable(struct backup_history *history, const char *path, bool replaces,
                               struct backup_version *version);
-/* Reads the files in job->copy.copied, if that is set, and frees the set. `path` is the version's. It names each
+/* Reads the files in cmd->copy.copied, if that is set, and frees the set. `path` is the version's. It names each
  * unreadable file, and returns an exit code. With `replaces`, nothing has been copied yet. */
 int undelete_verify(struct backup_history *history, const struct backup_version *version, const char *path,
-                    bool replaces, struct backup_job *job);
+                    bool replaces, struct backup_cmd *cmd);
 /* Reads all files of the version, and names the unreadable ones. It follows a successful undelete_verify() for a
  * rollback, so those are files that the rollback leaves as they are. */
 void undelete_warn_of_unchanged(struct backup_history *history, const struct backup_version *version, const char *path);

@@ -10,7 +10,7 @@
 #include "cli/names.h"
 #include "util/text.h"
 
-void undelete_warn(struct backup_job *job, const char *text) { notice("warning: %s", text); }
+void undelete_warn(struct backup_cmd *cmd, const char *text) { notice("warning: %s", text); }
 
 static void print_heading(const char *path, bool is_dir)
 {
@@ -57,30 +57,30 @@ void undelete_print_replaced(const char *target, const struct backup_version *ve
     print_date(version);
 }
 
-int undelete_print_incomplete(const struct backup_job *job, const char *target, int code)
+int undelete_print_incomplete(const struct backup_cmd *cmd, const char *target, int code)
 {
-    return job->changed ? fail(code, "%s is incomplete; repeat the command to complete it", target) : code;
+    return cmd->changed ? fail(code, "%s is incomplete; repeat the command to complete it", target) : code;
 }
 
-int undelete_print_omitted(const struct backup_job *job, int code)
+int undelete_print_omitted(const struct backup_cmd *cmd, int code)
 {
-    if (code || !job->omitted) return code;
+    if (code || !cmd->omitted) return code;
     return fail(EXIT_PARTIAL, "the files of %s have not been restored; see `quorumfs undelete --list VOLUME`",
-                counted(job->omitted, "volume", "volumes").text);
+                counted(cmd->omitted, "volume", "volumes").text);
 }
 
-void undelete_print_result(const struct backup_job *job, const char *target, const struct backup_version *version)
+void undelete_print_result(const struct backup_cmd *cmd, const char *target, const struct backup_version *version)
 {
     struct slice snapshot = version->snapshot;
-    if (job->progress.entries == 0) {
+    if (cmd->progress.entries == 0) {
         notice("%s exists and lacks nothing that the snapshot '%.*s' has%s; use --list, --from or --to", target,
                (int)snapshot.n, (const char *)snapshot.p,
                S_ISDIR(version->attr.mode) ? "" : ", and undelete never overwrites");
         return;
     }
     print_action("restored", target, "from", snapshot);
-    printf(": %s", counted(job->progress.entries, "entry", "entries").text);
-    if (job->copy.kept) printf("; left %s alone", counted(job->copy.kept, "changed entry", "changed entries").text);
+    printf(": %s", counted(cmd->progress.entries, "entry", "entries").text);
+    if (cmd->copy.kept) printf("; left %s alone", counted(cmd->copy.kept, "changed entry", "changed entries").text);
     putchar('\n');
     print_date(version);
     fflush(stdout);

@@ -119,20 +119,20 @@ static int list(const struct undelete_request *request, struct mounted_versions 
     return undelete_print_versions(&all->history, request->count > 1 ? all->current : NULL) ? 0 : not_found(all, NULL);
 }
 
-static int copy(struct backup_job *job, struct mounted_versions *all, const struct backup_version *version,
+static int copy(struct backup_cmd *cmd, struct mounted_versions *all, const struct backup_version *version,
                 const char *target)
 {
-    if (mounted_undelete(job, all, &all->v[version->age], target))
-        return undelete_print_incomplete(job, target, fail(EXIT_FAILED, "%s", job->message));
-    if (job->progress.entries || !(job->copy.denied || job->damaged)) undelete_print_result(job, target, version);
-    if (job->copy.adopted)
+    if (mounted_undelete(cmd, all, &all->v[version->age], target))
+        return undelete_print_incomplete(cmd, target, fail(EXIT_FAILED, "%s", cmd->message));
+    if (cmd->progress.entries || !(cmd->copy.denied || cmd->damaged)) undelete_print_result(cmd, target, version);
+    if (cmd->copy.adopted)
         notice("note: %s you or your group as the new owner",
-               counted(job->copy.adopted, "entry has", "entries have").text);
-    int code = undelete_verify(&all->history, version, all->current, false, job);
-    if (!job->copy.denied) return job->damaged ? EXIT_FAILED : code;
+               counted(cmd->copy.adopted, "entry has", "entries have").text);
+    int code = undelete_verify(&all->history, version, all->current, false, cmd);
+    if (!cmd->copy.denied) return cmd->damaged ? EXIT_FAILED : code;
     return fail(EXIT_FAILED,
                 "you may not read or create %s; restore to a directory of yours with --to, ask the owner, or use sudo",
-                counted(job->copy.denied, "entry", "entries").text);
+                counted(cmd->copy.denied, "entry", "entries").text);
 }
 
 static int refuse_rivals(struct mounted_versions *all, const struct mounted_version *own)
@@ -164,13 +164,13 @@ static int restore(const struct undelete_request *request, struct mounted_versio
     if (from && refuse_rivals(all, &all->v[version.age])) return EXIT_FAILED;
     bool needs_check =
         request->verifies && (from || !undelete_prefer_readable(&all->history, all->current, false, &version));
-    struct backup_job job = {
+    struct backup_cmd cmd = {
         .warn = undelete_warn, .copy.caller = geteuid(), .copy.copied = needs_check ? omap_new() : NULL};
-    code = copy(&job, all, &version, target);
-    omap_free(job.copy.copied);
-    *restored |= job.progress.entries > 0;
+    code = copy(&cmd, all, &version, target);
+    omap_free(cmd.copy.copied);
+    *restored |= cmd.progress.entries > 0;
     if (!code && !from) undelete_mention_older(&all->history, &version, all->current, false);
-    return undelete_print_omitted(&job, code);
+    return undelete_print_omitted(&cmd, code);
 }
 
 int undelete_through_mount(const struct undelete_request *request)

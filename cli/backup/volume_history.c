@@ -22,24 +22,24 @@
 
 struct command {
     const struct history_request *request;
-    struct backup_job job;
+    struct backup_cmd cmd;
     struct resolver resolver;
 };
 
-/* Runs `work` with a job, and with the snapshots that can have the path. */
+/* Runs `work` with a command, and with the snapshots that can have the path. */
 static int run(const struct history_request *request, const char *path,
                int (*work)(struct command *c, const struct catalog *catalog))
 {
     const struct catalog *catalog;
     struct command c = {.request = request,
-                        .job = {.timeout_ms = request->volumes->timeout_ms,
+                        .cmd = {.timeout_ms = request->volumes->timeout_ms,
                                 .warn = undelete_warn,
                                 .copy.caller = geteuid(),
                                 .copy.despite_locks = request->force}};
     if (!path[0]) return fail(EXIT_FAILED, "the root of the cluster is no volume; name a directory in it");
-    int code = resolver_open(&c.resolver, request->scope, &request->volumes->client, &c.job);
+    int code = resolver_open(&c.resolver, request->scope, &request->volumes->client, &c.cmd);
     if (!code) code = resolver_catalog(&c.resolver, path, &catalog);
-    if (!code) catalog_job_interruptible(&c.job);
+    if (!code) catalog_cmd_interruptible(&c.cmd);
     if (!code) code = work(&c, catalog);
     resolver_free(&c.resolver);
     return code ? code : kv_flush();
@@ -71,7 +71,7 @@ static int roll_back(struct command *c, const struct catalog *catalog)
                                       .count = 1,
                                       .volumes = q->volumes,
                                       .resolver = &c->resolver};
-    return undelete_print_omitted(&c->job, rollback_run(&rollback));
+    return undelete_print_omitted(&c->cmd, rollback_run(&rollback));
 }
 
 int volume_rollback(const struct history_request *request) { return run(request, request->path, roll_back); }
@@ -129,28 +129,28 @@ static int make_clone(struct command *c, const struct catalog *catalog)
 {
     const struct history_request *q = c->request;
     struct cli_client *client = &q->volumes->client;
-    struct backup_job *job = &c->job;
+    struct backup_cmd *cmd = &c->cmd;
     struct backup_clone clone = {.source = q->path, .target = q->target, .must_fit = q->limit};
     struct fs_amount *limit = &clone.settings.volume.limit;
     struct fs_attr existing;
-    if (backup_find(job, NULL, q->target, &existing, NULL) == 0)
+    if (backup_find(cmd, NULL, q->target, &existing, NULL) == 0)
         return fail(EXIT_CONFLICT, "%s exists already; name a new path", q->target);
-    if (!job->err && q->from && catalog_find(catalog, q->from, &clone.from)) return EXIT_ABSENT;
-    if (job->err || backup_clone_check(job, &clone)) {
-        const int code = catalog_job_failed(job, client);
-        return job->err == -ENOENT ? EXIT_ABSENT : code;
+    if (!cmd->err && q->from && catalog_find(catalog, q->from, &clone.from)) return EXIT_ABSENT;
+    if (cmd->err || backup_clone_check(cmd, &clone)) {
+        const int code = catalog_cmd_failed(cmd, client);
+        return cmd->err == -ENOENT ? EXIT_ABSENT : code;
     }
     if (q->limits_given & KV_VOLUME_BYTES) limit->bytes = q->limit.bytes;
     if (q->limits_given & KV_VOLUME_FILES) limit->files = q->limit.files;
     int code = make_parents(q);
     if (code) return code;
-    if (!q->from) kept_pages_warn(cli_waiter(client, job->timeout_ms), "the clone");
+    if (!q->from) kept_pages_warn(cli_waiter(client, cmd->timeout_ms), "the clone");
     SCOPED_TEXT advice = clone_advice(q);
-    job->advice = advice;
-    if (backup_clone(job, &clone)) code = catalog_job_failed(job, client);
+    cmd->advice = advice;
+    if (backup_clone(cmd, &clone)) code = catalog_cmd_failed(cmd, client);
     if (clone.has_draft) fail(code, "%s", advice);
     if (!code) print_clone(q, &clone);
-    return job->err == -EEXIST ? EXIT_CONFLICT : code;
+    return cmd->err == -EEXIST ? EXIT_CONFLICT : code;
 }
 
 int volume_clone(const struct history_request *request)
@@ -163,9 +163,9 @@ static int discard_clone(struct command *c, const struct catalog *catalog)
 {
     bool found;
     SCOPED_TEXT advice = clone_advice(c->request);
-    c->job.advice = advice;
-    backup_clone_discard(&c->job, c->request->target, &found);
-    if (c->job.err) return catalog_job_failed(&c->job, &c->request->volumes->client);
+    c->cmd.advice = advice;
+    backup_clone_discard(&c->cmd, c->request->target, &found);
+    if (c->cmd.err) return catalog_cmd_failed(&c->cmd, &c->request->volumes->client);
     if (!found) notice("note: there is no unfinished clone for %s", c->request->target);
     return 0;
 }
@@ -210,7 +210,7 @@ static int confirm_deletion(const struct history_request *q, const struct fs_vol
                 can_ask ? "" : "; add --yes, because there is no terminal to ask");
 }
 
-/* The trial refuses an identity that could delete the files, but not the volume. */
+/* The probe refuses an identity that could delete the files, but not the volume. */
 static int examine_volume(const struct history_request *q, struct fs_volume *volume, uint32_t *snapshots)
 {
     struct volumes *v = q->volumes;
@@ -230,15 +230,15 @@ static int examine_volume(const struct history_request *q, struct fs_volume *vol
 }
 
 /* A database in a shared volume has no hold, and only its locks show that it runs. */
-static int refuse_locked(const struct history_request *q, struct backup_job *job)
+static int refuse_locked(const struct history_request *q, struct backup_cmd *cmd)
 {
     struct cli_client *client = &q->volumes->client;
     SCOPED_BUF files = {0};
-    int holders = in_use_suspect(client, job, q->path);
-    if (holders > 0 && !backup_replace_files(job, q->path, &files))
-        holders = in_use_report(client, job->timeout_ms, &files, "");
-    if (job->err) return catalog_job_failed(job, client);
-    if (!holders) holders = in_use_report_keys(client, job->timeout_ms, q->path, "");
+    int holders = in_use_suspect(client, cmd, q->path);
+    if (holders > 0 && !backup_replace_files(cmd, q->path, &files))
+        holders = in_use_report(client, cmd->timeout_ms, &files, "");
+    if (cmd->err) return catalog_cmd_failed(cmd, client);
+    if (!holders) holders = in_use_report_keys(client, cmd->timeout_ms, q->path, "");
     if (holders <= 0) return holders ? catalog_failed(holders, "list the locks") : 0;
     return fail(EXIT_FAILED, "nothing was deleted, because programs still use the volume; stop them, or add --force");
 }
@@ -266,13 +266,13 @@ int volume_delete_recursively(const struct history_request *q)
     if (!code && !q->yes) code = safeguard_volume(client, q->volumes->timeout_ms, volume.id); /* Time has passed. */
     if (code) return code;
     SCOPED_TEXT advice = deletion_advice(q->path);
-    struct backup_job job = {
+    struct backup_cmd cmd = {
         .loop = client->loop, .kv = client->kv, .timeout_ms = q->volumes->timeout_ms, .advice = advice};
-    job.holds = holds_new(job.loop, job.kv, job.timeout_ms);
-    catalog_job_interruptible(&job);
-    if (!q->force) code = refuse_locked(q, &job);
-    if (!code && backup_delete_volume(&job, volume.id, q->path)) code = catalog_job_failed(&job, client);
-    if (code && job.changed) fail(code, "%s is unfinished: %s", q->path, advice);
-    holds_free(job.holds);
+    cmd.holds = holds_new(cmd.loop, cmd.kv, cmd.timeout_ms);
+    catalog_cmd_interruptible(&cmd);
+    if (!q->force) code = refuse_locked(q, &cmd);
+    if (!code && backup_delete_volume(&cmd, volume.id, q->path)) code = catalog_cmd_failed(&cmd, client);
+    if (code && cmd.changed) fail(code, "%s is unfinished: %s", q->path, advice);
+    holds_free(cmd.holds);
     return code;
 }

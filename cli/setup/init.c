@@ -7,7 +7,7 @@
 #include "admin/client/host/machine.h"
 #include "admin/recover/adopt.h"
 #include "admin/setup/setup.h"
-#include "cli/setup/standby.h"
+#include "cli/setup/standby_options.h"
 
 struct setup_args {
     struct setup_request request;

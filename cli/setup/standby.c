@@ -1,5 +1,5 @@
 /* standby.c - the options of `quorumfs standby`. */
-#include "cli/setup/standby.h"
+#include "cli/setup/standby_options.h"
 
 #include "admin/client/identities/enroll.h"
 #include "base/address.h"

@@ -184,19 +184,19 @@ static void relay_logs(const struct pod_config *config)
 
 static void exit_at_once(int signum) { _exit(EXIT_OK); }
 
-/* The installation comes first, so that it does not copy the libraries that the jobs load. */
+/* The installation comes first, so that it does not copy the libraries that the children load. */
 int pod_agent(const struct pod_config *config)
 {
-    static void (*const jobs[])(const struct pod_config *) = {resolve_members, serve_kubelet, relay_logs,
-                                                              upgrade_mounts};
+    static void (*const children[])(const struct pod_config *) = {resolve_members, serve_kubelet, relay_logs,
+                                                                  upgrade_mounts};
     char *problem = host_install(config->state);
     if (problem) fail(EXIT_FAILED, "%s", problem);
     free(problem);
     if (problem) return EXIT_FAILED;
-    for (size_t i = 0; i < sizeof jobs / sizeof *jobs; i++) {
+    for (size_t i = 0; i < sizeof children / sizeof *children; i++) {
         const pid_t child = subprocess_fork(SIGKILL);
         if (child < 0) return fail(EXIT_FAILED, "cannot start a process: %s", err_text(-errno));
-        if (child == 0) jobs[i](config);
+        if (child == 0) children[i](config);
     }
     signal(SIGTERM, exit_at_once);
     int status = 0;

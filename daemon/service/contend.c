@@ -14,7 +14,7 @@
 #include "admin/service/outside.h"
 #include "base/format.h"
 #include "base/scoped.h"
-#include "daemon/service/jobs.h"
+#include "daemon/service/children.h"
 #include "daemon/upkeep.h"
 #include "util/fatal.h"
 #include "util/file.h"
@@ -32,9 +32,9 @@
 
 enum { ANNOUNCEMENTS = 4, LOW_DESCRIPTORS = 32, FILE_MODE = 0644 };
 
-struct job {
+struct child {
     pid_t pid;
-    job_fn *run; /* NULL if there is none */
+    child_fn *run; /* NULL if there is none */
 };
 
 /* The state of the addresses. */
@@ -45,8 +45,8 @@ struct links {
 };
 
 struct writes {
-    struct job job;
-    char *outside; /* the first file that the job has recorded, or NULL */
+    struct child child;
+    char *outside; /* the first file that the child has recorded, or NULL */
 };
 
 struct process {
@@ -59,8 +59,8 @@ struct process {
     struct contender *contender;
     struct contender_machine machine;
     struct timer step;
-    struct job mount_job, unit_job, survey_job, check_job;
-    struct job_news *news;
+    struct child mount_child, unit_child, survey_child, check_child;
+    struct child_news *news;
     uint64_t answers_until; /* as the kernel and systemd know it */
     bool is_frozen, must_replace;
     struct links *links;
@@ -103,15 +103,15 @@ static void free_setup(struct service_setup *s)
     free(s->root);
 }
 
-/* ---- jobs ---- */
+/* ---- children ---- */
 
-static void cancel_job(struct job *job)
+static void cancel_child(struct child *child)
 {
-    if (job->run) {
-        kill(-job->pid, SIGKILL);
-        subprocess_wait(job->pid);
+    if (child->run) {
+        kill(-child->pid, SIGKILL);
+        subprocess_wait(child->pid);
     }
-    *job = (struct job){0};
+    *child = (struct child){0};
 }
 
 /* The low numbers stay taken, because libuv closes two of them in the child of each further fork. */
@@ -122,13 +122,13 @@ static void release_descriptors(void)
 }
 
 /* If no process can be started, the next step tries again. */
-static bool start_job(struct process *p, struct job *job, job_fn *run)
+static bool start_child(struct process *p, struct child *child, child_fn *run)
 {
-    cancel_job(job);
+    cancel_child(child);
     const pid_t pid = subprocess_fork(SIGKILL);
     if (pid < 0) return false;
     setpgid(pid, 0);
-    *job = (struct job){pid, run};
+    *child = (struct child){pid, run};
     if (pid) return true;
     signal(SIGTERM, SIG_DFL);
     signal(SIGHUP, SIG_IGN);
@@ -136,17 +136,17 @@ static bool start_job(struct process *p, struct job *job, job_fn *run)
     _exit(run(p->setup, p->news));
 }
 
-/* Returns the function of a job that has just ended, or NULL. */
-static job_fn *reap_job(struct process *p, struct job *job)
+/* Returns the function of a child that has just ended, or NULL. */
+static child_fn *reap_child(struct process *p, struct child *child)
 {
-    job_fn *run = job->run;
+    child_fn *run = child->run;
     int status;
-    if (!run || waitpid(job->pid, &status, WNOHANG) <= 0) return NULL;
+    if (!run || waitpid(child->pid, &status, WNOHANG) <= 0) return NULL;
     if (WIFEXITED(status) && WEXITSTATUS(status) == EXIT_USAGE) p->code = EXIT_USAGE;
     p->machine.must_exit |= p->code != EXIT_OK;
-    *job = (struct job){0};
+    *child = (struct child){0};
     /* The cause may be unrelated, such as a lack of memory, so a removal is then repeated. */
-    return WIFEXITED(status) || run == job_mount || run == job_run ? run : NULL;
+    return WIFEXITED(status) || run == child_mount || run == child_run ? run : NULL;
 }
 
 /* ---- answering ---- */
@@ -231,27 +231,27 @@ static void answer_until(struct process *p, uint64_t until)
     const char *refused = hold_addresses(p, (unsigned)(left_ns / NS_PER_S));
     p->news->has_addresses = !refused;
     if (p->is_frozen) {
-        job_apply(p->setup, GROUPS_THAW);
+        child_apply(p->setup, GROUPS_THAW);
         unlink(runtime_file(p->setup, "frozen").path);
     }
     p->is_frozen = false;
-    if (!refused || p->unit_job.run != job_run) return;
-    cancel_job(&p->unit_job);
+    if (!refused || p->unit_child.run != child_run) return;
+    cancel_child(&p->unit_child);
     snprintf(p->news->cause, sizeof p->news->cause, "the address %s cannot be assigned", refused);
     p->machine.units = CONTENDER_FAILED;
 }
 
 /* The file keeps systemd from starting a unit, which would get a new group. Freezing is repeated for a start that had
- * begun. job_kill() thaws what it has killed. */
+ * begun. child_kill() thaws what it has killed. */
 static void follow_promise(struct process *p, const struct contender_plan *plan)
 {
-    if (!p->news->wants_addresses || p->unit_job.run == job_kill) return;
+    if (!p->news->wants_addresses || p->unit_child.run == child_kill) return;
     if (plan->answers_until) return answer_until(p, plan->answers_until);
     if (!p->is_frozen) {
         p->news->frozen_at = now_ns(CLOCK_MONOTONIC) / NS_PER_US;
         file_replace(runtime_file(p->setup, "frozen").path, slice_str(""), FILE_MODE);
     }
-    job_apply(p->setup, GROUPS_FREEZE);
+    child_apply(p->setup, GROUPS_FREEZE);
     p->is_frozen = true;
     stop_answering(p);
 }
@@ -270,19 +270,19 @@ static void observe_check(struct process *p)
 {
     int status = 0;
     p->machine.verdict = CONTENDER_NO_VERDICT;
-    if (!p->check_job.run) return;
-    const bool has_ended = waitpid(p->check_job.pid, &status, WNOHANG) > 0;
+    if (!p->check_child.run) return;
+    const bool has_ended = waitpid(p->check_child.pid, &status, WNOHANG) > 0;
     if (!has_ended && now_of(p) < p->checked_at + CHECK_LIMIT_NS) return;
     p->machine.verdict = has_ended && !status ? CONTENDER_CHECK_PASSED : CONTENDER_CHECK_FAILED;
     p->checked_at = now_of(p);
-    if (has_ended) p->check_job = (struct job){0};
-    cancel_job(&p->check_job);
+    if (has_ended) p->check_child = (struct child){0};
+    cancel_child(&p->check_child);
 }
 
 static void observe_setup(struct process *p)
 {
     struct service_setup *s = p->setup;
-    reap_job(p, &p->survey_job);
+    reap_child(p, &p->survey_child);
     if (atomic_exchange(&p->news->has_surveyed, false)) {
         buf_clear(&s->description);
         file_read(runtime_file(s, "description").path, SIZE_MAX, &s->description);
@@ -294,7 +294,7 @@ static void observe_setup(struct process *p)
 
 static void observe_writes(struct process *p)
 {
-    reap_job(p, &p->writes->job);
+    reap_child(p, &p->writes->child);
     free(p->writes->outside);
     p->machine.outside = p->writes->outside = file_first_line(runtime_file(p->setup, OUTSIDE_RECORD).path);
 }
@@ -302,20 +302,20 @@ static void observe_writes(struct process *p)
 static void observe(struct process *p)
 {
     struct contender_machine *m = &p->machine;
-    job_fn *ended = reap_job(p, &p->mount_job);
-    if (ended) m->mount = ended == job_mount ? CONTENDER_MOUNT_ENDED : CONTENDER_NO_MOUNT;
-    if (p->mount_job.run == job_mount && p->news->is_mounted) m->mount = CONTENDER_MOUNTED;
+    child_fn *ended = reap_child(p, &p->mount_child);
+    if (ended) m->mount = ended == child_mount ? CONTENDER_MOUNT_ENDED : CONTENDER_NO_MOUNT;
+    if (p->mount_child.run == child_mount && p->news->is_mounted) m->mount = CONTENDER_MOUNTED;
     m->must_exit |= m->mount == CONTENDER_NO_MOUNT && is_renamed(p);
 
-    ended = reap_job(p, &p->unit_job);
-    if (ended) m->units = ended == job_run ? CONTENDER_FAILED : CONTENDER_NO_UNITS;
-    if (ended && ended != job_run) {
+    ended = reap_child(p, &p->unit_child);
+    if (ended) m->units = ended == child_run ? CONTENDER_FAILED : CONTENDER_NO_UNITS;
+    if (ended && ended != child_run) {
         stop_answering(p);
         unlink(runtime_file(p->setup, "units").path);
         unlink(runtime_file(p->setup, "frozen").path);
         p->news->wants_addresses = p->is_frozen = false;
     }
-    const bool is_watched = p->unit_job.run == job_run;
+    const bool is_watched = p->unit_child.run == child_run;
     if (is_watched) m->units = p->news->units;
     m->cause = p->news->cause[0] ? p->news->cause : "the process that watches its units has ended";
     m->warning = p->news->warning[0] ? p->news->warning : NULL;
@@ -328,47 +328,47 @@ static void observe(struct process *p)
 
 static void follow_check(struct process *p, bool may_check)
 {
-    if (!may_check) return cancel_job(&p->check_job);
-    if (!p->setup->settings.v[SERVICE_CHECK][0] || p->check_job.run || now_of(p) < p->checked_at + CHECK_PAUSE_NS)
+    if (!may_check) return cancel_child(&p->check_child);
+    if (!p->setup->settings.v[SERVICE_CHECK][0] || p->check_child.run || now_of(p) < p->checked_at + CHECK_PAUSE_NS)
         return;
     p->checked_at = now_of(p);
-    start_job(p, &p->check_job, job_check);
+    start_child(p, &p->check_child, child_check);
 }
 
 static void follow_plan(struct process *p, const struct contender_plan *plan)
 {
     struct contender_machine *m = &p->machine;
-    job_fn *ending = plan->units == CONTENDER_KILL ? job_kill : job_stop;
+    child_fn *ending = plan->units == CONTENDER_KILL ? child_kill : child_stop;
     follow_promise(p, plan);
     follow_check(p, plan->may_check);
-    if (plan->units == CONTENDER_RUN) cancel_job(&p->survey_job);
-    if (plan->units != CONTENDER_RUN && m->units == CONTENDER_NO_UNITS && !p->survey_job.run && !m->must_exit)
-        start_job(p, &p->survey_job, job_survey);
+    if (plan->units == CONTENDER_RUN) cancel_child(&p->survey_child);
+    if (plan->units != CONTENDER_RUN && m->units == CONTENDER_NO_UNITS && !p->survey_child.run && !m->must_exit)
+        start_child(p, &p->survey_child, child_survey);
     if (plan->units == CONTENDER_RUN && m->units == CONTENDER_NO_UNITS) {
-        *p->news = (struct job_news){.is_mounted = true, .units = CONTENDER_STARTING};
-        if (start_job(p, &p->unit_job, job_run)) m->units = CONTENDER_STARTING;
-    } else if (plan->units != CONTENDER_RUN && m->units != CONTENDER_NO_UNITS && p->unit_job.run != ending) {
-        start_job(p, &p->unit_job, ending);
+        *p->news = (struct child_news){.is_mounted = true, .units = CONTENDER_STARTING};
+        if (start_child(p, &p->unit_child, child_run)) m->units = CONTENDER_STARTING;
+    } else if (plan->units != CONTENDER_RUN && m->units != CONTENDER_NO_UNITS && p->unit_child.run != ending) {
+        start_child(p, &p->unit_child, ending);
     }
-    if (m->units != CONTENDER_NO_UNITS && !p->writes->job.run) start_job(p, &p->writes->job, job_record_writes);
+    if (m->units != CONTENDER_NO_UNITS && !p->writes->child.run) start_child(p, &p->writes->child, child_record_writes);
     if (plan->has_mount && m->mount == CONTENDER_NO_MOUNT) {
         p->news->is_mounted = false;
-        if (start_job(p, &p->mount_job, job_mount)) m->mount = CONTENDER_MOUNTING;
-    } else if (!plan->has_mount && m->mount != CONTENDER_NO_MOUNT && p->mount_job.run != job_unmount) {
-        start_job(p, &p->mount_job, job_unmount);
+        if (start_child(p, &p->mount_child, child_mount)) m->mount = CONTENDER_MOUNTING;
+    } else if (!plan->has_mount && m->mount != CONTENDER_NO_MOUNT && p->mount_child.run != child_unmount) {
+        start_child(p, &p->mount_child, child_unmount);
     }
 }
 
-/* The mount and the units are no children of the jobs, so they keep running. */
+/* The mount and the units are no descendants of the children, so they keep running. */
 static void replace_program(struct process *p)
 {
     char *const line[] = {program_invocation_name, "service", "contend", "--", (char *)p->setup->name, NULL};
     char *until = str_printf("%" PRIu64, p->answers_until);
-    cancel_job(&p->mount_job);
-    cancel_job(&p->unit_job);
-    cancel_job(&p->survey_job);
-    cancel_job(&p->check_job);
-    cancel_job(&p->writes->job);
+    cancel_child(&p->mount_child);
+    cancel_child(&p->unit_child);
+    cancel_child(&p->survey_child);
+    cancel_child(&p->check_child);
+    cancel_child(&p->writes->child);
     setenv(INHERITED_VARIABLE, until, 1);
     setenv("NOTIFY_SOCKET", p->notify_socket, 1);
     execvp(line[0], line);
@@ -413,9 +413,10 @@ static void log_line(void *process, const char *text) { fprintf(stderr, "%s\n", 
 
 static void adopt_service(struct process *p)
 {
-    *p->news = (struct job_news){.is_mounted = true, .wants_addresses = true, .units = CONTENDER_RUNNING};
+    *p->news = (struct child_news){.is_mounted = true, .wants_addresses = true, .units = CONTENDER_RUNNING};
     p->machine = (struct contender_machine){.mount = CONTENDER_MOUNTED, .units = CONTENDER_RUNNING};
-    fatal_unless(start_job(p, &p->mount_job, job_mount) && start_job(p, &p->unit_job, job_run), "start a process");
+    fatal_unless(start_child(p, &p->mount_child, child_mount) && start_child(p, &p->unit_child, child_run),
+                 "start a process");
 }
 
 static void run_loop(struct process *p, const struct cluster *cluster, uint64_t inherited)
@@ -475,7 +476,7 @@ int service_contend(const char *name)
     fatal_unless(p.news != MAP_FAILED, "map shared memory");
     gethostname(p.host, HOST_NAME_MAX);
     p.code = read_setup(&setup, name);
-    if (!p.code && !inherited) p.code = job_guard(&setup, p.news);
+    if (!p.code && !inherited) p.code = child_guard(&setup, p.news);
     if (!p.code) p.code = cluster_parse("service", setup.settings.v[SERVICE_CLUSTER], &cluster);
     if (!p.code) run_loop(&p, &cluster, inherited);
     free_setup(&setup);
@@ -490,12 +491,12 @@ int service_clean_up(const char *name)
     struct service_setup s;
     const int code = read_setup(&s, name);
     if (!code) {
-        job_apply(&s, GROUPS_FREEZE);
+        child_apply(&s, GROUPS_FREEZE);
         if (runtime_has(&s, "units")) drop_addresses(&s.addresses);
-        if (runtime_has(&s, "units") || runtime_has(&s, "held")) job_kill(&s, NULL);
+        if (runtime_has(&s, "units") || runtime_has(&s, "held")) child_kill(&s, NULL);
         unlink(runtime_file(&s, "units").path);
         unlink(runtime_file(&s, "frozen").path);
-        job_unmount(&s, NULL);
+        child_unmount(&s, NULL);
     }
     free_setup(&s);
     return code;

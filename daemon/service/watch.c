@@ -1,4 +1,4 @@
-/* watch.c - the jobs that survey, start and watch the units of a service. See jobs.h. */
+/* watch.c - the children that survey, start and watch the units of a service. See children.h. */
 #include <fcntl.h>
 #include <sys/stat.h>
 #include <sys/xattr.h>
@@ -7,7 +7,7 @@
 #include "admin/client/cluster.h"
 #include "base/format.h"
 #include "base/scoped.h"
-#include "daemon/service/jobs.h"
+#include "daemon/service/children.h"
 #include "util/file.h"
 #include "util/now.h"
 
@@ -31,8 +31,8 @@ static bool are_bound(const struct service_setup *s, const struct service_units 
     return true;
 }
 
-/* The generator cannot bind the parts of a unit, nor a unit that another generator ties. The `first` survey of a job
- * also reloads for a job that was killed after it had written a drop-in. */
+/* The generator cannot bind the parts of a unit, nor a unit that another generator ties. The `first` survey of a child
+ * also reloads for a child that was killed after it had written a drop-in. */
 static int bind_units(const struct service_setup *s, const struct service_units *u, bool is_first)
 {
     const int bound = roles_bind(u, s->name, RUNTIME_UNIT_DIRECTORY), counted = roles_count_failures(u, s->name);
@@ -48,7 +48,7 @@ static int bind_units(const struct service_setup *s, const struct service_units 
 
 /* Finds the units, binds them, and publishes their description, which it leaves in `text`. systemd does not reply while
  * it executes itself again. */
-static int survey(const struct service_setup *s, struct job_news *news, struct service_units *u, struct buf *text)
+static int survey(const struct service_setup *s, struct child_news *news, struct service_units *u, struct buf *text)
 {
     const bool is_first = !u->roles;
     while (!roles_find_tied(u, s->name, s->settings.v[SERVICE_STARTS])) pause_ms(ROUND_MS);
@@ -62,7 +62,7 @@ static int survey(const struct service_setup *s, struct job_news *news, struct s
     return bind_units(s, u, is_first);
 }
 
-int job_guard(const struct service_setup *s, struct job_news *news)
+int child_guard(const struct service_setup *s, struct child_news *news)
 {
     struct service_units units = {0};
     SCOPED_BUF text = {0};
@@ -80,7 +80,7 @@ static bool needs_survey(enum units_news heard, uint64_t *surveyed_at)
     return true;
 }
 
-int job_survey(const struct service_setup *s, struct job_news *news)
+int child_survey(const struct service_setup *s, struct child_news *news)
 {
     struct service_units units = {0};
     struct buf text = {0};
@@ -125,7 +125,7 @@ static void share_stamps(const struct service_setup *s, const struct unit_list *
 
 struct watch {
     const struct service_setup *setup;
-    struct job_news *news;
+    struct child_news *news;
     struct service_units units;
     struct buf description;
     struct unit_list lasting; /* These have been active since the start. */
@@ -193,18 +193,18 @@ static int review_started(struct watch *w, struct round *r, size_t i)
 {
     const char *unit = w->units.all.v[i];
     if (is_in(r, i, "failed") && !has_job(r, i))
-        return job_give_cause(w->news, "%s has failed (%s)", unit, units_value(r->shown, i, "Result").text);
+        return child_give_cause(w->news, "%s has failed (%s)", unit, units_value(r->shown, i, "Result").text);
     /* NRestarts leaves out the restarts that somebody has ordered. */
     if (contender_keeps_failing(strikes_of(w, unit), failures_of(w, unit), now_ns(CLOCK_MONOTONIC)) &&
         number_of(r, i, "NRestarts") > 1)
-        return job_give_cause(w->news, "a unit keeps restarting: %s", unit);
+        return child_give_cause(w->news, "a unit keeps restarting: %s", unit);
     const bool is_up = is_in(r, i, "active") || is_in(r, i, "reloading") || is_being_renewed(w, r, i);
     const bool is_down = is_in(r, i, "inactive") && !has_job(r, i) && !unit_list_has(&r->skipped, unit);
     if (is_down && !w->has_started && w->began_at && i < w->units.tied) {
         if (was_skipped_since(r, i, w->began_at))
-            return job_give_cause(w->news, "a condition of %s does not hold", unit);
+            return child_give_cause(w->news, "a condition of %s does not hold", unit);
         if (number_of(r, i, "InactiveExitTimestampMonotonic") < w->began_at)
-            return job_give_cause(w->news, "%s has not started", unit);
+            return child_give_cause(w->news, "%s has not started", unit);
     }
     if (is_up && w->calm_rounds) unit_list_add(&w->lasting, unit);
     const bool lasts = unit_list_has(&w->lasting, unit);
@@ -232,7 +232,7 @@ static int review_unit(struct watch *w, struct round *r, size_t i)
 static void record_units(const struct watch *w, const struct round *r)
 {
     SCOPED_UNITS known = {0}, units = {0};
-    job_load_units(w->setup, &known);
+    child_load_units(w->setup, &known);
     unit_list_join(&units, &w->units.all);
     for (size_t i = 0; i < w->units.all.n; i++) {
         SCOPED_UNITS parts = units_words(r->shown, i, "ConsistsOf BoundBy");
@@ -240,7 +240,7 @@ static void record_units(const struct watch *w, const struct round *r)
     }
     const size_t count = known.n;
     unit_list_join(&known, &units);
-    if (known.n > count) job_save_units(w->setup, &known);
+    if (known.n > count) child_save_units(w->setup, &known);
 }
 
 /* The start is over after two calm rounds, so a program that exits at once has not run. */
@@ -299,9 +299,9 @@ static int check_start(const struct watch *w)
     SCOPED_BUF difference = {0};
     kv_service_compare(settings_description_in(buf_slice(&s->description)),
                        settings_description_in(buf_slice(&w->description)), &difference);
-    if (difference.n) return job_give_cause(w->news, "its units have just changed");
+    if (difference.n) return child_give_cause(w->news, "its units have just changed");
     SCOPED_TEXT obstacle = moving_addresses_check(s->addresses, true);
-    return obstacle ? job_give_cause(w->news, "%s", obstacle) : job_prepare_points(s, w->news);
+    return obstacle ? child_give_cause(w->news, "%s", obstacle) : child_prepare_points(s, w->news);
 }
 
 static int record_start(const struct watch *w)
@@ -309,11 +309,11 @@ static int record_start(const struct watch *w)
     const struct service_setup *s = w->setup;
     SCOPED_TEXT held = str_printf("%s\n%s\n", s->settings.v[SERVICE_CLUSTER], s->settings.v[SERVICE_VOLUME]);
     groups_apply(&s->groups, &w->units.all, GROUPS_THAW);
-    int err = job_save_units(s, &w->units.all);
+    int err = child_save_units(s, &w->units.all);
     w->news->wants_addresses = !err;
     while (!err && !w->news->has_addresses) pause_ms(GLANCE_MS);
     if (!err) err = file_replace(runtime_file(s, "held").path, slice_str(held), FILE_MODE);
-    return err ? job_give_cause(w->news, "%s cannot be written: %s", s->runtime, err_text(err)) : EXIT_OK;
+    return err ? child_give_cause(w->news, "%s cannot be written: %s", s->runtime, err_text(err)) : EXIT_OK;
 }
 
 /* The target alone would also start the jobs of timers, if it wants them. Nothing waits for the start, because systemd
@@ -334,16 +334,16 @@ static int start_units(struct watch *w)
             return EXIT_OK;
         pause_ms(ROUND_MS);
     }
-    return job_give_cause(w->news, "systemd refuses to start %s", w->units.all.v[0]);
+    return child_give_cause(w->news, "systemd refuses to start %s", w->units.all.v[0]);
 }
 
-/* The process ends with this job, which therefore frees nothing. */
-int job_run(const struct service_setup *s, struct job_news *news)
+/* The child ends with this function, which therefore frees nothing. */
+int child_run(const struct service_setup *s, struct child_news *news)
 {
     struct watch w = {.setup = s, .news = news};
     int code = survey(s, news, &w.units, &w.description);
     if (news->units == CONTENDER_RUNNING) return watch_units(&w);
-    if (code) job_give_cause(news, "its units cannot be prepared");
+    if (code) child_give_cause(news, "its units cannot be prepared");
     if (!code) code = check_start(&w);
     if (!code) code = record_start(&w);
     if (!code) code = start_units(&w);

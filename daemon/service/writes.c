@@ -1,4 +1,4 @@
-/* writes.c - the job that records the files which a service writes outside its mount points. See jobs.h.
+/* writes.c - the child that records the files which a service writes outside its mount points. See children.h.
  *
  * fanotify reports each file that is closed after writing, and /proc shows those that stay open. The record is a guess:
  * a process that has ended when its event is read belongs to no unit, and a container may lack the right to fanotify.
@@ -12,7 +12,7 @@
 #include "admin/service/outside.h"
 #include "base/affix.h"
 #include "base/scoped.h"
-#include "daemon/service/jobs.h"
+#include "daemon/service/children.h"
 #include "util/file.h"
 #include "util/mounts.h"
 #include "util/now.h"
@@ -49,7 +49,7 @@ static void read_events(const struct service_setup *s, int events, const struct 
     struct fanotify_event_metadata batch[EVENTS_MAX];
     SCOPED_UNITS units = {0};
     const ssize_t length = read(events, batch, sizeof batch);
-    job_load_units(s, &units);
+    child_load_units(s, &units);
     for (ssize_t i = 0; i < length / (ssize_t)sizeof *batch; i++) {
         const bool counts = closed->n < CLOSED_MAX && groups_contain(&units, batch[i].pid);
         SCOPED_TEXT file = counts ? name_of(batch[i].fd, settled) : NULL;
@@ -77,7 +77,7 @@ static void update_record(const struct service_setup *s, struct unit_list *settl
     SCOPED_UNITS found = {0}, units = {0}, opened = {0};
     SCOPED_TEXT former = file_read_text(record.path);
     SCOPED_BUF lines = {0};
-    if (scans) job_load_units(s, &units);
+    if (scans) child_load_units(s, &units);
     if (units.n) outside_note_open(&opened, settled, &units);
     if (former) outside_note_recorded(&found, settled, record.path);
     for (unsigned i = 0; i < closed->n; i++) {
@@ -93,7 +93,7 @@ static void update_record(const struct service_setup *s, struct unit_list *settl
 }
 
 /* It outlasts the units, which may save their data as they stop. */
-int job_record_writes(const struct service_setup *s, struct job_news *news)
+int child_record_writes(const struct service_setup *s, struct child_news *news)
 {
     const int events = fanotify_init(FAN_CLASS_NOTIF | FAN_CLOEXEC | FAN_NONBLOCK, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
     SCOPED_UNITS settled = {0};

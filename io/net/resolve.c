@@ -48,12 +48,12 @@ void io__lookup(const char *host, const char *port, int flags, struct io__addres
 
 static void *run_lookup(void *arg)
 {
-    struct lookup job = *(struct lookup *)arg;
+    struct lookup lookup = *(struct lookup *)arg;
     struct io__addresses found;
     free(arg);
-    io__lookup(job.address.host, job.address.port, 0, &found);
-    send(job.fd, &found, sizeof found, MSG_NOSIGNAL);
-    close(job.fd);
+    io__lookup(lookup.address.host, lookup.address.port, 0, &found);
+    send(lookup.fd, &found, sizeof found, MSG_NOSIGNAL);
+    close(lookup.fd);
     return NULL;
 }
 
@@ -86,12 +86,12 @@ static int start_lookup(struct io__name *name, const struct lookup *what)
     int fds[2];
     pthread_t thread;
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, fds) < 0) return -errno;
-    struct lookup *job = xmalloc(sizeof *job);
-    *job = *what;
-    job->fd = fds[1];
-    int err = -pthread_create(&thread, NULL, run_lookup, job);
+    struct lookup *lookup = xmalloc(sizeof *lookup);
+    *lookup = *what;
+    lookup->fd = fds[1];
+    int err = -pthread_create(&thread, NULL, run_lookup, lookup);
     if (err) {
-        free(job);
+        free(lookup);
         close(fds[0]);
         close(fds[1]);
         return err;

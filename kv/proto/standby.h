@@ -1,6 +1,6 @@
 /* standby.h (public) - the protocol by which a standby cluster copies the snapshots of its source.
  *
- * The clusters never talk to each other. A client of both (admin/standby/transfer/standby.h) reads a delta from the
+ * The clusters never talk to each other. A client of both (admin/standby/transfer/transfer.h) reads a delta from the
  * source, imports it into the standby's current tree, and publishes that tree as a snapshot, which is called a copy. */
 #ifndef QFS_KV_PROTO_STANDBY_H
 #define QFS_KV_PROTO_STANDBY_H

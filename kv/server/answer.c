@@ -26,8 +26,8 @@
 #include "kv/server/leases/unsaved.h"
 #include "kv/store/leases/kept.h"
 #include "kv/store/snapshots/named.h"
-#include "kv/server/standbys/standby.h"
-#include "kv/store/standbys/standby.h"
+#include "kv/server/standbys/standby_node.h"
+#include "kv/store/standbys/standby_exec.h"
 #include "raft/links.h"
 #include "raft/log/stores/store_change.h"
 

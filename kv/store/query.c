@@ -13,7 +13,7 @@
 #include "kv/store/cluster/forks.h"
 #include "kv/store/snapshots/named.h"
 #include "kv/store/identities/revoked.h"
-#include "kv/store/standbys/standby.h"
+#include "kv/store/standbys/standby_exec.h"
 #include "kv/store/space/keepers.h"
 #include "kv/store/space/volumes.h"
 #include "kv/store/space/protection.h"

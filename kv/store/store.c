@@ -27,7 +27,7 @@
 #include "kv/store/locks/namesakes.h"
 #include "kv/store/snapshots/named.h"
 #include "kv/store/identities/ownership.h"
-#include "kv/store/standbys/standby.h"
+#include "kv/store/standbys/standby_exec.h"
 #include "kv/store/identities/tokens.h"
 #include "kv/store/data/wrote.h"
 #include "kv/store/space/protection.h"

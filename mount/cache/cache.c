@@ -69,14 +69,14 @@ static bool is_overfull(const struct cache *c)
 /* Frees the entry. If it is still needed, it becomes the most recently used one and the result is false. */
 static bool evict(struct cache *c, struct entry *e)
 {
-    bool in_use = e->pins || e->demand.asking || cache__dirty(c, e) || (!is_overfull(c) && cache__backs_names(c, e));
+    bool in_use = e->latches || e->demand.asking || cache__dirty(c, e) || (!is_overfull(c) && cache__backs_names(c, e));
     in_use |= e->is_wanted && e->level != KV_LEASE_NONE && c->entries.count <= cache__entries_max(c);
     if (in_use) cache__limit_listing(c, e);
     if (in_use || shed(c, e) || e->held != KV_LEASE_NONE) {
         cache__entry(c, e->ino);
         return false;
     }
-    check(e->level == KV_LEASE_NONE && !e->pins && !cache__dirty(c, e));
+    check(e->level == KV_LEASE_NONE && !e->latches && !cache__dirty(c, e));
     cache__entry_free(&c->entries, e);
     return true;
 }
@@ -110,7 +110,7 @@ void cache_charge(struct cache *c, uint64_t bytes)
     c->charged = min_u64(bytes, c->config.bytes / CACHE_CHARGE_SHARE);
 }
 
-/* The hook walks the whole heap, and during a long job a few entries become idle at every tick. */
+/* The hook walks the whole heap, and during a long load a few entries become idle at every tick. */
 static void return_memory(struct cache *c)
 {
     if (c->now < c->entries.shrink_at) return cache__tick_by(c, c->entries.shrink_at);

@@ -47,7 +47,7 @@ static void on_fetched(struct kv_call *call, const struct kv_reply *reply)
 static uint64_t committed_version(const struct cache *c, const struct entry *e)
 {
     struct fs_attr attr;
-    return e->pins || cache__dirty(c, e) || fs_getattr(c->fs, e->ino, &attr) ? 0 : attr.version;
+    return e->latches || cache__dirty(c, e) || fs_getattr(c->fs, e->ino, &attr) ? 0 : attr.version;
 }
 
 static void fetch(struct cache *c, const struct entry *e, uint64_t off, uint64_t end)

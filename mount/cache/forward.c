@@ -1,6 +1,6 @@
 /* forward.c - sends the calls that the cache cannot answer to the cluster.
  *
- * A forwarded call first waits until the local changes that precede it are committed. A forwarded change pins its
+ * A forwarded call first waits until the local changes that precede it are committed. A forwarded change latches its
  * inodes until the reply brings their new rows: other clients can see the change before that, so the cache must not
  * answer for those inodes in the meantime. A change that meets another mount's lease fails without effect, waits for
  * the recall with LEASE_WAIT, and is sent again. */
@@ -29,8 +29,8 @@ static bool wants_new_file(const struct request *r)
     {
         if (request_of(link)->slow) return false;
     }
-    if (!r->pinned.n) return false;
-    const struct contention *new_files = r->pinned.entry[0]->new_files;
+    if (!r->latched.n) return false;
+    const struct contention *new_files = r->latched.entry[0]->new_files;
     return !new_files || contention_may_ask(new_files, c->now);
 }
 
@@ -38,7 +38,7 @@ static void note_new_file(struct request *r, struct entry *e)
 {
     struct cache *c = r->cache;
     if (e->level != KV_LEASE_EXCLUSIVE) return;
-    cache__request_unpin(r); /* The creation itself is no longer in flight. */
+    cache__request_unlatch(r); /* The creation itself is no longer in flight. */
     cache__seen_at(c, e, r->op.ino, r->op.name);
     cache__protect_name(c, e);
     if (cache__is_named(c, e)) cache__begin_new(c, e);
@@ -56,7 +56,7 @@ static void end_names(struct cache *c, const struct kv_op *op)
     cache__unname(c, cache__find_named(c, op->ino2, op->name2));
 }
 
-/* ---- pins ---- */
+/* ---- latches ---- */
 
 static bool removes_names(const struct kv_op *op)
 {
@@ -79,38 +79,39 @@ static void blind_users_of(struct list *requests, uint64_t dir)
     list_for_each(link, requests)
     {
         struct request *r = request_of(link);
-        if (r->pinned.n && (r->op.ino == dir || r->op.ino2 == dir)) make_blind(r);
+        if (r->latched.n && (r->op.ino == dir || r->op.ino2 == dir)) make_blind(r);
     }
 }
 
 void cache__names_uncertain(struct cache *c, const struct entry *dir)
 {
-    if (dir->pins == 0) return;
+    if (dir->latches == 0) return;
     blind_users_of(&c->requests.draining, dir->ino);
     blind_users_of(&c->requests.sent, dir->ino);
 }
 
-static void pin(struct request *r)
+static void latch(struct request *r)
 {
     struct footprint f = cache__footprint(r->cache, &r->op);
     for (unsigned i = 0; i < f.n; i++) {
         struct entry *e = f.entry[i];
-        if (f.access[i] == KV_ACCESS_WRITE && (e->level < KV_LEASE_SHARED || e->pins)) make_blind(r);
+        if (f.access[i] == KV_ACCESS_WRITE && (e->level < KV_LEASE_SHARED || e->latches)) make_blind(r);
         if (f.access[i] >= KV_ACCESS_WRITE) cache__invalidate(r->cache, e);
         if (f.access[i] >= KV_ACCESS_WRITE) cache__disturb(r->cache, e);
         if (f.access[i] >= KV_ACCESS_WRITE) e->path.own_change = r->cache->now;
-        if (f.access[i] >= KV_ACCESS_RIGHTS) e->path.pins++;
+        if (f.access[i] >= KV_ACCESS_RIGHTS) e->path.latches++;
         if (r->internal) cache__recall_names(r->cache, e->ino);
         if (r->op.code != KV_WRITE) cache__names_uncertain(r->cache, e);
     }
-    for (unsigned i = 0; i < f.n; i++) f.entry[i]->pins++;
-    r->pinned = f;
+    for (unsigned i = 0; i < f.n; i++) f.entry[i]->latches++;
+    r->latched = f;
 }
 
-void cache__request_unpin(struct request *r)
+void cache__request_unlatch(struct request *r)
 {
-    for (unsigned i = 0; i < r->pinned.n; i++) r->pinned.entry[i]->path.pins -= r->pinned.access[i] >= KV_ACCESS_RIGHTS;
-    while (r->pinned.n) r->pinned.entry[--r->pinned.n]->pins--;
+    for (unsigned i = 0; i < r->latched.n; i++)
+        r->latched.entry[i]->path.latches -= r->latched.access[i] >= KV_ACCESS_RIGHTS;
+    while (r->latched.n) r->latched.entry[--r->latched.n]->latches--;
     r->cache->requests.blind -= r->blind;
     r->blind = false;
 }
@@ -169,7 +170,7 @@ static bool outlast_program(struct request *r, const struct kv_reply *reply)
     const uint64_t ino = kv_file_effect_of(&r->op).ino;
     if (reply->status != -ETXTBSY || r->abandoned || !cache__is_being_written(r->cache, ino)) return false;
     const struct kv_op awaited = kv_wait_for_programs(ino, KV_WAIT_ENDS_PROGRAMS);
-    cache__request_unpin(r);
+    cache__request_unlatch(r);
     kv_op_encode(&awaited, &bytes, NULL);
     send_op(r, &(struct kv_op){.code = KV_LEASE_WAIT, .data = buf_slice(&bytes)}, on_recalled);
     return true;
@@ -187,9 +188,9 @@ static void await_recall(struct request *r)
     struct kv_op outline = r->op;
     SCOPED_BUF bytes = {0};
     r->cache->stats.conflicts++;
-    for (unsigned i = 0; i < r->pinned.n; i++)
-        cache__note_missed(r->cache, r->pinned.entry[i], KV_LEASE_EXCLUSIVE, CONTENTION_RECALL);
-    cache__request_unpin(r);
+    for (unsigned i = 0; i < r->latched.n; i++)
+        cache__note_missed(r->cache, r->latched.entry[i], KV_LEASE_EXCLUSIVE, CONTENTION_RECALL);
+    cache__request_unlatch(r);
     outline.data = (struct slice){0};
     kv_op_encode(&outline, &bytes, NULL);
     send_op(r, &(struct kv_op){.code = KV_LEASE_WAIT, .data = buf_slice(&bytes)}, on_awaited);
@@ -198,7 +199,7 @@ static void await_recall(struct request *r)
 /* A program can go on using a renamed file or directory without looking it up, and a rescue needs its path. */
 static void note_new_names(const struct request *r)
 {
-    const struct footprint *f = &r->pinned;
+    const struct footprint *f = &r->latched;
     const struct kv_op *op = &r->op;
     bool knows_source = f->n > 1 && f->access[1] == KV_ACCESS_MOVE;
     bool knows_target = f->access[f->n - 1] == KV_ACCESS_MOVE;
@@ -213,8 +214,8 @@ static void settle_loans(const struct request *r, struct slice update)
 {
     struct cache *c = r->cache;
     struct reader in = reader_of(update);
-    for (unsigned i = 0; i < r->pinned.n; i++)
-        if (!cache__has_lease(r->pinned.entry[i])) cache__recall_names(c, r->pinned.entry[i]->ino);
+    for (unsigned i = 0; i < r->latched.n; i++)
+        if (!cache__has_lease(r->latched.entry[i])) cache__recall_names(c, r->latched.entry[i]->ino);
     if (r->internal || kv_lease_renewal_decode(&in).epoch != c->epoch.id) return;
     for (struct kv_lease_image image; kv_lease_image_next(&in, &image);)
         if (image.kind == KV_IMAGE_GONE) loans_removed(c->kernel.names, image.ino);
@@ -232,12 +233,12 @@ static void take_outcome(struct request *r, const struct kv_reply *reply)
     if (removes_names(&r->op)) settle_loans(r, reply->update);
     const struct fs_attr before = cache__data_before(c, &r->op);
     cache__apply_update(c, reply->update, r->sent.time);
-    cache__learn_modes(&r->pinned, reply->update);
+    cache__learn_modes(&r->latched, reply->update);
     cache__data_changed(c, &r->op, &before, reply);
     cache__note_rewrite(c, &r->op, reply);
     if (r->op.code == KV_RENAME) note_new_names(r);
     if (kv_created(&r->op, reply))
-        r->pinned.entry[0]->demand.child_misses.count = 0; /* Writing new files is no scan. */
+        r->latched.entry[0]->demand.child_misses.count = 0; /* Writing new files is no scan. */
     if (r->op.code == KV_CREATE && kv_created(&r->op, reply)) note_new_file(r, cache__entry(c, reply->attr.ino));
 }
 
@@ -250,7 +251,7 @@ static bool complete_lookup(struct request *r, struct kv_reply *reply)
     const struct entry *child = cache__find(c, reply->attr.ino);
     const struct entry *dir = cache__find(c, r->op.ino);
     if (reply->status < 0 || !child || !cache__dirty(c, child)) return true;
-    if ((dir && (cache__dirty(c, dir) || dir->pins)) || child->pins || c->requests.blind) return false;
+    if ((dir && (cache__dirty(c, dir) || dir->latches)) || child->latches || c->requests.blind) return false;
     return child->level >= KV_LEASE_ATTR && cache__valid_at(c, c->now) &&
            fs_getattr(c->fs, child->ino, &reply->attr) == 0;
 }
@@ -289,7 +290,7 @@ static void on_reply(struct kv_call *call, const struct kv_reply *reply)
             return;
         }
     }
-    if (r->pinned.n) take_outcome(r, reply);
+    if (r->latched.n) take_outcome(r, reply);
     if (reply->update.n && !kv_is_change(r->op.code))
         cache__wall_observe(&c->wall, kv_lease_update_time(reply->update), r->sent.time, c->now);
     if (reply->status >= 0 && r->op.code == KV_GETATTR) cache__note_attributes(c, &reply->attr);
@@ -512,7 +513,7 @@ void cache__request_forward(struct request *r)
     }
     if (kv_is_change(r->op.code)) {
         end_names(r->cache, &r->op);
-        pin(r);
+        latch(r);
         r->border = r->internal ? 0 : cache__border_inode(r->cache, &r->op);
         r->chunk = r->border && cache__is_beside_stream(r->cache, r->border) ? 0 : r->cache->stream.last_change;
         r->vetted = 0;

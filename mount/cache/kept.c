@@ -188,13 +188,13 @@ static bool report(struct kept *k)
 
 static void flush_if_idle(struct kept_file *f, void *unused)
 {
-    if (list_empty(&f->jobs)) cache__kept_enqueue(f, KEPT_FLUSH, NULL);
+    if (list_empty(&f->actions)) cache__kept_enqueue(f, KEPT_FLUSH, NULL);
 }
 
 /* The cluster remembers only its latest edits. */
 static void catch_up_if_unmarked(struct kept_file *f, void *unused)
 {
-    if (list_empty(&f->jobs) && !(f->mark & KV_KEPT_HELD)) cache__kept_enqueue(f, KEPT_CATCH_UP, NULL);
+    if (list_empty(&f->actions) && !(f->mark & KV_KEPT_HELD)) cache__kept_enqueue(f, KEPT_CATCH_UP, NULL);
 }
 
 static void on_timer(struct timer *timer)
@@ -254,7 +254,7 @@ static struct kept_file *file_new(struct kept *k, uint64_t ino)
     if (hooks->marked) f->slot = hooks->marked(hooks->arg, &(struct cache_mark){CACHE_MARK_KEPT, ino, 0});
     cache__overlay_init(&f->pages);
     cache__overlay_init(&f->below);
-    list_init(&f->jobs);
+    list_init(&f->actions);
     list_push_back(&k->files, &f->link);
     omap_put(k->by_inode, slice_of(&ino, sizeof ino), slice_of(&f, sizeof(void *)));
     if (!k->armed) arm(k, 0);
@@ -281,7 +281,7 @@ void kept_add(struct kept *k, const struct kv_op *write, uint32_t owner, int sta
     if (!was_full && kept_is_full(k, f->ino, owner))
         trace_error(k->cache->config.trace, "mount: too many pages are kept, so page faults in %s now raise SIGBUS",
                     cache__kept_path(f));
-    if (list_empty(&f->jobs)) cache__kept_enqueue(f, KEPT_CATCH_UP, NULL);
+    if (list_empty(&f->actions)) cache__kept_enqueue(f, KEPT_CATCH_UP, NULL);
 }
 
 uint64_t kept_bytes(const struct kept *k, uint64_t ino)
@@ -446,7 +446,7 @@ void kept_pause(struct kept *k, bool paused)
 
 bool kept_is_idle(const struct kept *k)
 {
-    list_for_each(link, &k->files) if (!list_empty(&file_of(link)->jobs)) return false;
+    list_for_each(link, &k->files) if (!list_empty(&file_of(link)->actions)) return false;
     return true;
 }
 

@@ -10,7 +10,7 @@
 #define REASON_BYTES   160u
 #define PATH_WAIT_NS   (2 * NS_PER_S)
 
-struct job {
+struct action {
     struct list link;
     struct kept_file *file;
     enum kept_purpose purpose;
@@ -19,10 +19,13 @@ struct job {
     struct timer deadline;
     unsigned mismatches;
     bool cannot_mark; /* The cluster has refused the mark, for example because it is demoted. */
-    bool accepted;    /* The cluster has accepted a write of this job. */
+    bool accepted;    /* The cluster has accepted a write of this action. */
 };
 
-static struct job *first_job(const struct kept_file *f) { return container_of(f->jobs.next, struct job, link); }
+static struct action *first_action(const struct kept_file *f)
+{
+    return container_of(f->actions.next, struct action, link);
+}
 
 static bool is_shortage(int status) { return status == -ENOSPC || status == -EDQUOT; }
 
@@ -191,31 +194,31 @@ static void adopt(struct kept_file *f, const struct fs_attr *attr)
     f->step = KEPT_READING;
 }
 
-/* ---- the end of a job ---- */
+/* ---- the end of an action ---- */
 
-/* Returns the job's user. */
-static struct kv_call *job_free(struct job *job)
+/* Returns the action's user. */
+static struct kv_call *action_free(struct action *action)
 {
-    struct kept_file *f = job->file;
-    struct kv_call *user = job->user;
-    if (job == first_job(f)) {
+    struct kept_file *f = action->file;
+    struct kv_call *user = action->user;
+    if (action == first_action(f)) {
         check(!f->calling);
         f->step = KEPT_START;
     }
-    clock_disarm(f->cache->clock, &job->deadline);
-    list_remove(&job->link);
-    buf_free(&job->data);
-    free(job);
+    clock_disarm(f->cache->clock, &action->deadline);
+    list_remove(&action->link);
+    buf_free(&action->data);
+    free(action);
     return user;
 }
 
-static void finish(struct job *job, const struct kv_reply *reply)
+static void finish(struct action *action, const struct kv_reply *reply)
 {
-    struct kv_call *user = job_free(job);
+    struct kv_call *user = action_free(action);
     if (user) user->done(user, reply);
 }
 
-static void fail(struct job *job, int status) { finish(job, &(struct kv_reply){.status = status}); }
+static void fail(struct action *action, int status) { finish(action, &(struct kv_reply){.status = status}); }
 
 void cache__kept_pass(struct cache *c, enum kept_purpose purpose, struct kv_call *call)
 {
@@ -229,13 +232,13 @@ void cache__kept_pass(struct cache *c, enum kept_purpose purpose, struct kv_call
         call->done(call, &(struct kv_reply){0});
 }
 
-static void hand_over(struct job *job)
+static void hand_over(struct action *action)
 {
-    struct cache *c = job->file->cache;
-    enum kept_purpose purpose = job->purpose;
-    struct buf data = job->data;
-    job->data = (struct buf){0};
-    struct kv_call *user = job_free(job);
+    struct cache *c = action->file->cache;
+    enum kept_purpose purpose = action->purpose;
+    struct buf data = action->data;
+    action->data = (struct buf){0};
+    struct kv_call *user = action_free(action);
     if (user) cache__kept_pass(c, purpose, user);
     buf_free(&data);
 }
@@ -265,7 +268,8 @@ static void take_attributes(struct kept_file *f, const struct fs_attr *attr)
 /* The start of the range that is being read. Its end follows. */
 static uint8_t *last_unread(const struct kept_file *f) { return f->unread.p + f->unread.n - 2 * sizeof(uint64_t); }
 
-/* A page that is newer than the job has to wait for the next one, because an earlier write of it may be in flight. */
+/* A page that is newer than the action has to wait for the next one, because an earlier write of it may be in flight.
+ */
 static void take_contents(struct kept_file *f, struct slice contents)
 {
     const uint64_t start = f->call.op.off, end = start + contents.n;
@@ -321,10 +325,10 @@ static void take_query(struct kept_file *f, const struct kv_reply *reply)
         /* The pages can replace data that is damaged, or that another mount has marked. */
         take_contents(f, reply->status < 0 ? (struct slice){0} : reply->data);
     } else if (reply->status < 0 && f->call.op.code == KV_KEPT_MARK) {
-        first_job(f)->cannot_mark = reply->status != QE_SESSION;
+        first_action(f)->cannot_mark = reply->status != QE_SESSION;
         f->step = KEPT_START;
     } else if (reply->status < 0) {
-        fail(first_job(f), reply->status);
+        fail(first_action(f), reply->status);
     } else if (f->step == KEPT_MARK) {
         take_mark(f, reply);
     } else if (f->step == KEPT_ATTRIBUTES) {
@@ -336,20 +340,20 @@ static void take_query(struct kept_file *f, const struct kv_reply *reply)
 
 static void take_resent(struct kept_file *f, const struct kv_reply *reply)
 {
-    struct job *job = first_job(f);
+    struct action *action = first_action(f);
     bool changed = reply->status == QE_MISMATCH || reply->status == -ENOENT;
     f->step = changed ? KEPT_START : KEPT_CURRENT;
     if (reply->status >= 0) {
         note_change(f, reply, f->dated);
         f->changed(f, &reply->attr);
-        job->accepted = true;
-    } else if (!changed || ++job->mismatches >= MISMATCHES_MAX) {
+        action->accepted = true;
+    } else if (!changed || ++action->mismatches >= MISMATCHES_MAX) {
         if (!changed) f->refusal = reply->status;
         f->uncertain |= reply->status == QE_SESSION;
-        if (needs_marking(f) && !job->cannot_mark && ++job->mismatches < MISMATCHES_MAX)
+        if (needs_marking(f) && !action->cannot_mark && ++action->mismatches < MISMATCHES_MAX)
             f->step = KEPT_START;
         else if (f->pages.bytes)
-            fail(job, f->refusal);
+            fail(action, f->refusal);
     }
 }
 
@@ -364,9 +368,9 @@ static void take_forwarded(struct kept_file *f, const struct kv_reply *reply)
         cache__overlay_apply(&f->pages, op->off, &contents);
         result.data = buf_slice(&contents);
     }
-    first_job(f)->user->session = f->call.session;
-    first_job(f)->user->seq = f->call.seq;
-    finish(first_job(f), &result);
+    first_action(f)->user->session = f->call.session;
+    first_action(f)->user->seq = f->call.seq;
+    finish(first_action(f), &result);
     buf_free(&contents);
 }
 
@@ -375,7 +379,7 @@ static void leave(struct kept_file *f);
 static void on_reply(struct kv_call *call, const struct kv_reply *reply)
 {
     struct kept_file *f = call->arg;
-    check(f->calling && !list_empty(&f->jobs));
+    check(f->calling && !list_empty(&f->actions));
     f->calling = false;
     f->depth++;
     if (f->step == KEPT_FORWARDED) {
@@ -399,9 +403,9 @@ static void send_step(struct kept_file *f, enum kept_step step, struct kv_op op)
     f->step = step;
     f->calling = true;
     f->call = (struct kv_call){.op = op, .done = on_reply, .arg = f};
-    if (step == KEPT_FORWARDED) f->call.deadline = first_job(f)->user->deadline;
+    if (step == KEPT_FORWARDED) f->call.deadline = first_action(f)->user->deadline;
     enum kept_purpose how = kv_is_change(op.code) ? KEPT_WRITE_THROUGH : KEPT_CALL;
-    cache__kept_pass(f->cache, step == KEPT_FORWARDED ? first_job(f)->purpose : how, &f->call);
+    cache__kept_pass(f->cache, step == KEPT_FORWARDED ? first_action(f)->purpose : how, &f->call);
 }
 
 /* Once a later change has been answered, a write with an unknown result can no longer be applied. */
@@ -411,7 +415,7 @@ static void start(struct kept_file *f)
     f->uncertain = false;
     f->asked = f->serial;
     /* Without a mark, the contents under the new pages must be read. That is also so if the mark is refused. */
-    const bool marks = needs_marking(f) && !first_job(f)->cannot_mark;
+    const bool marks = needs_marking(f) && !first_action(f)->cannot_mark;
     if (!marks && !(f->mark & KV_KEPT_HELD)) put_bytes(&f->unread, buf_slice(&f->added));
     if (!marks) buf_clear(&f->added);
     if (uncertain) return send_step(f, KEPT_BARRIER, (struct kv_op){.code = KV_RELEASE});
@@ -451,7 +455,7 @@ static void unmark(struct kept_file *f)
 }
 
 /* The first write is small, because it is usually refused. */
-static void resend(struct kept_file *f, struct job *job)
+static void resend(struct kept_file *f, struct action *action)
 {
     struct overlay_piece piece;
     struct buf run = {0};
@@ -459,7 +463,7 @@ static void resend(struct kept_file *f, struct job *job)
     if (piece.serial > f->dated || f->version == UINT64_MAX) return start(f);
     uint64_t off = piece.off;
     do put_bytes(&run, piece.data);
-    while (job->accepted && cache__overlay_next(&f->pages, off + run.n, &piece) && piece.off == off + run.n &&
+    while (action->accepted && cache__overlay_next(&f->pages, off + run.n, &piece) && piece.off == off + run.n &&
            piece.serial <= f->dated && run.n + piece.data.n <= RUN_BYTES);
     struct kv_op op = {.code = KV_WRITE, .ino = f->ino, .off = off, .data = buf_slice(&run)};
     op.flags = kv_if_version(f->version);
@@ -471,69 +475,69 @@ static void resend(struct kept_file *f, struct job *job)
 }
 
 /* Any file may be described as having no holes. */
-static void seek(struct kept_file *f, struct job *job)
+static void seek(struct kept_file *f, struct action *action)
 {
-    const struct kv_op *op = &job->user->op;
-    if (op->off >= f->size) return fail(job, -ENXIO);
-    finish(job, &(struct kv_reply){.off = op->flags & FS_SEEK_HOLE ? f->size : op->off});
+    const struct kv_op *op = &action->user->op;
+    if (op->off >= f->size) return fail(action, -ENXIO);
+    finish(action, &(struct kv_reply){.off = op->flags & FS_SEEK_HOLE ? f->size : op->off});
 }
 
 /* A call can wait for another mount's pages only when this mount has sent its own. */
-static bool must_resend(const struct kept_file *f, const struct job *job)
+static bool must_resend(const struct kept_file *f, const struct action *action)
 {
-    if (job->purpose == KEPT_FLUSH || job->purpose == KEPT_SYNC) return true;
-    if (job->purpose == KEPT_CATCH_UP || !job->user) return false;
-    bool empties = job->user->op.code == KV_SETATTR && job->user->op.len == 0;
+    if (action->purpose == KEPT_FLUSH || action->purpose == KEPT_SYNC) return true;
+    if (action->purpose == KEPT_CATCH_UP || !action->user) return false;
+    bool empties = action->user->op.code == KV_SETATTR && action->user->op.len == 0;
     return f->mark & KV_KEPT_SHARED && !empties;
 }
 
-static void take_step(struct kept_file *f, struct job *job)
+static void take_step(struct kept_file *f, struct action *action)
 {
-    if (f->pages.bytes == 0) return f->mark ? unmark(f) : hand_over(job);
+    if (f->pages.bytes == 0) return f->mark ? unmark(f) : hand_over(action);
     if (f->step == KEPT_START) return start(f);
     if (f->step == KEPT_EDITS) return ask_for_edits(f);
     if (f->step == KEPT_READING) return read_below(f);
     check(f->step == KEPT_CURRENT);
-    if (must_resend(f, job)) return resend(f, job);
-    if (job->purpose == KEPT_CATCH_UP || !job->user) return fail(job, 0);
-    if (job->user->op.code == KV_SEEK) return seek(f, job);
-    clock_disarm(f->cache->clock, &job->deadline);
-    send_step(f, KEPT_FORWARDED, job->user->op);
+    if (must_resend(f, action)) return resend(f, action);
+    if (action->purpose == KEPT_CATCH_UP || !action->user) return fail(action, 0);
+    if (action->user->op.code == KV_SEEK) return seek(f, action);
+    clock_disarm(f->cache->clock, &action->deadline);
+    send_step(f, KEPT_FORWARDED, action->user->op);
 }
 
-static struct job *job_new(struct kept_file *f, enum kept_purpose purpose, struct kv_call *user)
+static struct action *action_new(struct kept_file *f, enum kept_purpose purpose, struct kv_call *user)
 {
-    struct job *job = xmalloc(sizeof *job);
-    *job = (struct job){.file = f, .purpose = purpose, .user = user};
-    list_push_back(&f->jobs, &job->link);
-    return job;
+    struct action *action = xmalloc(sizeof *action);
+    *action = (struct action){.file = f, .purpose = purpose, .user = user};
+    list_push_back(&f->actions, &action->link);
+    return action;
 }
 
 /* Callbacks may use the file again, so only the outermost function takes further steps. */
 static void leave(struct kept_file *f)
 {
-    while (f->depth == 1 && !f->calling && (!list_empty(&f->jobs) || (f->mark && f->pages.bytes == 0)))
-        take_step(f, list_empty(&f->jobs) ? job_new(f, KEPT_CATCH_UP, NULL) : first_job(f));
-    if (--f->depth == 0 && list_empty(&f->jobs) && f->pages.bytes == 0) f->emptied(f);
+    while (f->depth == 1 && !f->calling && (!list_empty(&f->actions) || (f->mark && f->pages.bytes == 0)))
+        take_step(f, list_empty(&f->actions) ? action_new(f, KEPT_CATCH_UP, NULL) : first_action(f));
+    if (--f->depth == 0 && list_empty(&f->actions) && f->pages.bytes == 0) f->emptied(f);
 }
 
 /* ---- the queue ---- */
 
-static bool is_forwarded(const struct job *job)
+static bool is_forwarded(const struct action *action)
 {
-    return job == first_job(job->file) && job->file->step == KEPT_FORWARDED;
+    return action == first_action(action->file) && action->file->step == KEPT_FORWARDED;
 }
 
-/* The first job goes on without its user, because it may have a call in flight. */
-static void dismiss(struct job *job, int status)
+/* The first action goes on without its user, because it may have a call in flight. */
+static void dismiss(struct action *action, int status)
 {
-    struct kept_file *f = job->file;
-    struct kv_call *user = job->user;
-    check(user && !is_forwarded(job));
+    struct kept_file *f = action->file;
+    struct kv_call *user = action->user;
+    check(user && !is_forwarded(action));
     f->depth++;
-    job->user = NULL;
-    clock_disarm(f->cache->clock, &job->deadline);
-    if (job != first_job(f)) job_free(job);
+    action->user = NULL;
+    clock_disarm(f->cache->clock, &action->deadline);
+    if (action != first_action(f)) action_free(action);
     user->done(user, &(struct kv_reply){.status = status});
     leave(f);
 }
@@ -542,25 +546,25 @@ static void on_deadline(struct timer *timer) { dismiss(timer->arg, -ETIMEDOUT); 
 
 void cache__kept_enqueue(struct kept_file *f, enum kept_purpose purpose, struct kv_call *user)
 {
-    struct job *job = job_new(f, purpose, user);
-    job->deadline = (struct timer){.fire = on_deadline, .arg = job};
+    struct action *action = action_new(f, purpose, user);
+    action->deadline = (struct timer){.fire = on_deadline, .arg = action};
     if (user && user->op.data.n) {
-        put_bytes(&job->data, user->op.data);
-        user->op.data = buf_slice(&job->data);
+        put_bytes(&action->data, user->op.data);
+        user->op.data = buf_slice(&action->data);
     }
-    if (user && user->deadline) clock_arm(f->cache->clock, &job->deadline, user->deadline);
+    if (user && user->deadline) clock_arm(f->cache->clock, &action->deadline, user->deadline);
     f->depth++;
     leave(f);
 }
 
 bool cache__kept_cancel(struct kept_file *f, struct kv_call *user, bool withdraw)
 {
-    list_for_each(link, &f->jobs)
+    list_for_each(link, &f->actions)
     {
-        struct job *job = container_of(link, struct job, link);
-        if (job->user != user) continue;
-        if (!is_forwarded(job)) {
-            dismiss(job, -EINTR);
+        struct action *action = container_of(link, struct action, link);
+        if (action->user != user) continue;
+        if (!is_forwarded(action)) {
+            dismiss(action, -EINTR);
             return true;
         }
         user = &f->call;

@@ -1,6 +1,6 @@
-/* kept_file.h - one file with kept pages (kept.h), and the queue of jobs that use it.
+/* kept_file.h - one file with kept pages (kept.h), and the queue of actions that use it.
  *
- * Only the first job runs, with at most one call in flight. It finds out which pages are still valid, and then acts:
+ * Only the first action runs, with at most one call in flight. It finds out which pages are still valid, and then acts:
  *
  *     START --> (BARRIER) --> MARK or ATTRIBUTES --> (EDITS) --> (READING) --> CURRENT --+--> FORWARDED
  *       ^                                                                         ^      |
@@ -10,7 +10,7 @@
  * MARK sets or checks the file's mark in the cluster. ATTRIBUTES, EDITS and READING cover the time without one.
  *
  * A page that is kept has no version at first, because a refusal does not name one. It gets the version that the next
- * job finds, and counts as written at that moment. No sync can have returned before then. */
+ * action finds, and counts as written at that moment. No sync can have returned before then. */
 #ifndef QFS_CACHE_KEPT_FILE_H
 #define QFS_CACHE_KEPT_FILE_H
 
@@ -51,8 +51,8 @@ struct kept_file {
 
     struct overlay pages;
     struct overlay below; /* the cluster's contents under the pages, as far as they have been read */
-    struct buf added;     /* a u64 start and end for each range that has been kept since the first job started */
-    struct buf unread;    /* the same for the ranges under which that job has to read the contents */
+    struct buf added;     /* a u64 start and end for each range that has been kept since the first action started */
+    struct buf unread;    /* the same for the ranges under which that action has to read the contents */
     uint64_t serial;      /* of the newest page */
     uint64_t dated;       /* The pages up to this serial number belong to `version`. */
     uint64_t version;     /* UINT64_MAX after kept_distrust() */
@@ -61,23 +61,23 @@ struct kept_file {
     bool uncertain; /* A write whose result this layer does not know may still be applied. */
     uint8_t mark;   /* the flags of kv/proto/kept.h, as last seen */
 
-    struct list jobs;
-    enum kept_step step; /* of the first job */
+    struct list actions;
+    enum kept_step step; /* of the first action */
     struct kv_call call;
-    uint64_t asked; /* `serial` when the first job started */
+    uint64_t asked; /* `serial` when the first action started */
     bool calling;
     unsigned depth;                        /* of the functions on the stack that use the file */
-    void (*emptied)(struct kept_file *f);  /* It has neither pages nor jobs, and may be freed. */
-    void (*unlinked)(struct kept_file *f); /* A job has found that it has no name. */
+    void (*emptied)(struct kept_file *f);  /* It has neither pages nor actions, and may be freed. */
+    void (*unlinked)(struct kept_file *f); /* An action has found that it has no name. */
     void (*changed)(struct kept_file *f, const struct fs_attr *attr);
     void *arg;
 };
 
-/* `user` is NULL for a job of the timer. Any of these functions may call f->emptied(). */
+/* `user` is NULL for an action of the timer. Any of these functions may call f->emptied(). */
 void cache__kept_enqueue(struct kept_file *f, enum kept_purpose purpose, struct kv_call *user);
 /* Like cache_cancel(), or with `withdraw` like cache_withdraw(). The call need not be in the queue. */
 bool cache__kept_cancel(struct kept_file *f, struct kv_call *user, bool withdraw);
-/* Loses all pages, and cancels their write. With `stop`, it cancels any call in flight, so no job remains. */
+/* Loses all pages, and cancels their write. With `stop`, it cancels any call in flight, so no action remains. */
 void cache__kept_discard(struct kept_file *f, const char *reason, bool stop);
 
 void cache__kept_add(struct kept_file *f, uint64_t off, struct slice data, int refusal);

@@ -174,7 +174,7 @@ static struct entry *lendable(struct cache *c, const struct fs_attr *attr)
 {
     if (attr->ino != c->kernel.lendable || !cache__valid_at(c, c->now + CACHE_KERNEL_NS)) return NULL;
     struct entry *e = cache__find(c, attr->ino);
-    return e && e->level >= KV_LEASE_ATTR && !e->pins ? e : NULL;
+    return e && e->level >= KV_LEASE_ATTR && !e->latches ? e : NULL;
 }
 
 bool cache_lend_attr(struct cache *c, const struct fs_attr *attr)

@@ -47,14 +47,14 @@ static bool is_anchored(const struct cache *c, const struct entry *e)
     struct fs_attr attr;
     if (e->ino == FS_ROOT_INO) return true;
     const struct entry *dir = cache__find(c, e->parent);
-    if (!cache__is_named(c, e) && (!dir || dir->pins || !cache__is_listed_in(c, dir, e))) return false;
+    if (!cache__is_named(c, e) && (!dir || dir->latches || !cache__is_listed_in(c, dir, e))) return false;
     if (e->path.passage) return true;
     return fs_getattr(c->fs, e->ino, &attr) == 0 && (S_ISDIR(attr.mode) || attr.nlink == 1);
 }
 
 static bool is_settled(const struct cache *c, const struct entry *e)
 {
-    return e->pins == 0 && (c->requests.blind == 0 || is_anchored(c, e));
+    return e->latches == 0 && (c->requests.blind == 0 || is_anchored(c, e));
 }
 
 static enum kv_lease level_for(const struct kv_op *op, enum kv_access access)
@@ -135,7 +135,7 @@ static bool try_walk(const struct footprint *f, const struct kv_op *op, struct k
     struct entry *e = f->n && cache__valid_at(c, c->now) ? subject_of(f, op) : NULL;
     if (!e) return false;
     if (e->path.passage) {
-        const bool is_suspended = e->path.pins || (c->requests.blind && !is_anchored(c, e));
+        const bool is_suspended = e->path.latches || (c->requests.blind && !is_anchored(c, e));
         if (is_suspended || !cache__passage_covers(e->path.passage, op)) return false;
         *reply = cache__passage_reply(e->path.passage, op);
     } else {
@@ -193,7 +193,7 @@ static unsigned find_bases(const struct footprint *f, struct base bases[FOOTPRIN
     unsigned n = 0;
     for (unsigned i = 0; i < f->n; i++) {
         const struct entry *e = f->entry[i];
-        check(e->level == KV_LEASE_EXCLUSIVE && e->pins == 0);
+        check(e->level == KV_LEASE_EXCLUSIVE && e->latches == 0);
         bases[n].created = false;
         if (e->chunk <= c->stream.sent && fs_getattr(c->fs, e->ino, &bases[n].attr) == 0) n++;
     }

@@ -15,7 +15,7 @@ static bool changes_name(const struct list *requests, uint64_t dir, struct slice
     list_for_each(link, requests)
     {
         const struct request *r = request_of(link);
-        if (!r->pinned.n) continue;
+        if (!r->latched.n) continue;
         if (r->op.ino == dir && slice_eq(r->op.name, name)) return true;
         if (r->op.ino2 == dir && slice_eq(r->op.name2, name)) return true;
     }
@@ -71,7 +71,7 @@ void cache__paths_learn(struct cache *c, const struct kv_op *op, const struct kv
     const bool has_attributes = reply->status >= 0 && (op->code == KV_LOOKUP || op->code == KV_GETATTR);
     struct entry *e = has_attributes ? cache__find(c, reply->attr.ino) : NULL;
     if (!e) return;
-    if (e->path.passage && !e->path.pins) note_attributes(e->path.passage, &reply->attr);
+    if (e->path.passage && !e->path.latches) note_attributes(e->path.passage, &reply->attr);
     if (op->code == KV_LOOKUP && op->name.n && !cache__is_dots(op->name) && e->path.since < asked_at)
         cache__protect_name(c, e);
 }

@@ -33,7 +33,7 @@ struct cache_path {
     uint64_t own_change;           /* when this mount last began to change the inode, or 0 */
     uint64_t since;                /* The mount has had a lease, and has not moved the inode, since this time. */
     uint32_t lookups;              /* since then */
-    uint32_t pins;                 /* synchronous changes in flight that affect its name or permissions */
+    uint32_t latches;              /* synchronous changes in flight that affect its name or permissions */
     bool is_new;                   /* It is a new file (forward.c). This counts only while it is named. */
     bool is_passed;                /* Other mounts may have a passage beside the exclusive lease. */
 };

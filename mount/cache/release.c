@@ -159,7 +159,7 @@ static void note_recall(struct cache *c, struct entry *e, struct sweep *sweep)
 
 static bool is_in_use(const struct cache *c, const struct entry *e)
 {
-    if (e->level == KV_LEASE_EXCLUSIVE || e->pins || e->is_wanted) return true;
+    if (e->level == KV_LEASE_EXCLUSIVE || e->latches || e->is_wanted) return true;
     return c->now - e->used < (list_empty(&e->children) ? SIBLING_IDLE_NS : SUBTREE_IDLE_NS);
 }
 

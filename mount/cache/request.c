@@ -11,7 +11,7 @@
 static struct kv_call *request_free(struct request *r)
 {
     struct kv_call *user = r->user;
-    cache__request_unpin(r);
+    cache__request_unlatch(r);
     cache__request_end_turn(r, false);
     if (r->traffic != TRAFFIC_OTHER) cache__gaps_end(r->cache->requests.gaps, r->traffic, r->cache->now);
     list_remove(&r->link);
@@ -163,7 +163,7 @@ static void stall_queued_writes(struct cache *c)
         struct request *r = request_of(link);
         if (r->in_flight || r->traffic != TRAFFIC_LARGE || !yields_link(c, &r->op)) continue;
         cache__request_end_turn(r, false);
-        cache__request_unpin(r);
+        cache__request_unlatch(r);
         request_move(r, &c->requests.stalled);
     }
 }
@@ -187,7 +187,7 @@ void cache__fail_dependents(struct cache *c)
     list_for_each(link, &c->requests.draining)
     {
         struct request *r = request_of(link);
-        if (r->pinned.n || r->op.code == 0) r->failure = -EIO;
+        if (r->latched.n || r->op.code == 0) r->failure = -EIO;
         if (!r->border && !r->internal) r->border = cache__border_after_loss(c, &r->op);
     }
     list_for_each(link, &c->requests.stalled)
@@ -271,7 +271,7 @@ static void abandon(struct request *r)
 void cache_cancel(struct cache *c, struct kv_call *call)
 {
     struct request *r = call->priv;
-    if (r && r->in_flight && r->pinned.n && !c->freeing) {
+    if (r && r->in_flight && r->latched.n && !c->freeing) {
         if (!cache_withdraw(c, call)) abandon(r);
     } else if (r && r->in_flight) {
         kv_cancel(c->client, &r->call);

@@ -32,7 +32,7 @@ struct request {
     uint64_t ordered_at; /* when `chunk` was chosen for a query */
     struct pace_mark sent;
     struct cache_turn turn; /* of a WRITE */
-    struct footprint pinned;
+    struct footprint latched;
     struct timer deadline;
 };
 
@@ -50,13 +50,13 @@ void cache__request_end(struct request *r, int status);
 void cache__request_wait(struct request *r, struct list *list);
 
 /* forward.c */
-/* Pins the inodes of a change, finds the chunk that the request depends on, and proceeds. */
+/* Latches the inodes of a change, finds the chunk that the request depends on, and proceeds. */
 void cache__request_forward(struct request *r);
 /* Sends or completes the request if its chunk has settled, and otherwise lets it wait. */
 void cache__request_proceed(struct request *r);
 /* The same for a mount without a cache. */
 void cache__request_send_uncached(struct request *r);
-void cache__request_unpin(struct request *r);
+void cache__request_unlatch(struct request *r);
 void cache__request_end_turn(struct request *r, bool committed);
 /* Sends the writes whose turn has come. */
 void cache__send_queued(struct cache *c);

@@ -186,7 +186,7 @@ static void expect_read(struct lookahead *a, struct entry *e)
     struct cache_forecast *forecast = &a->reads->forecast;
     struct fs_attr attr;
     a->reads->incomplete |= e->demand.asking;
-    if (e->level < KV_LEASE_ATTR || e->pins || cache__dirty(c, e) || fs_getattr(c->fs, e->ino, &attr)) return;
+    if (e->level < KV_LEASE_ATTR || e->latches || cache__dirty(c, e) || fs_getattr(c->fs, e->ino, &attr)) return;
     if (!S_ISREG(attr.mode) || attr.size == 0 || attr.size > SMALL_FETCH) return;
     const bool missing = !cache__has_start(c, e->ino);
     if (!missing && !e->scan.expected) return;

@@ -45,8 +45,8 @@
  *  2. It then has the current rows of every entry whose level is at least ATTR, unless a synchronous change that may
  *     touch the entry is in flight. At level ATTR, a directory's entries are current only in part (listing.h).
  *  3. level <= held, and an entry is in leases.deferred exactly if level < held, unless it is held only for a program.
- *  4. A local change uses only entries that are EXCLUSIVE and not pinned.
- *  5. An entry is not freed while it is held, pinned or dirty.
+ *  4. A local change uses only entries that are EXCLUSIVE and not latched.
+ *  5. An entry is not freed while it is held, latched or dirty.
  *  6. committed <= sent, and every chunk after `committed` is in memory.
  *  7. A synchronous change is sent only when the local changes that preceded its call have settled, unless it is
  *     outside their volumes (modes.h).
@@ -108,7 +108,7 @@ struct entry {
     char *name;
     enum kv_lease level; /* what the cache may rely on */
     enum kv_lease held;  /* what the store will have after the queued returns; at least `level` */
-    uint32_t pins;       /* synchronous changes in flight that use the inode */
+    uint32_t latches;    /* synchronous changes in flight that use the inode */
     uint64_t chunk;      /* the last chunk with a change of the inode */
     bool unlinked;       /* A local change has removed its last name. */
     bool is_wanted;      /* The mount wants its lease, so it is not returned for being idle (tenure.h). */
@@ -308,7 +308,7 @@ void cache__forward(struct cache *c, struct kv_call *call);
 void cache__forward_fetch(struct cache *c, struct kv_call *call);
 /* Schedules a look at the stalled and draining requests. */
 void cache__wake(struct cache *c);
-/* The entries of `dir` may differ from the replica's by the time that pinned changes are applied. */
+/* The entries of `dir` may differ from the replica's by the time that latched changes are applied. */
 void cache__names_uncertain(struct cache *c, const struct entry *dir);
 /* Fails the waiting changes and syncs, because changes that precede them were lost. */
 void cache__fail_dependents(struct cache *c);

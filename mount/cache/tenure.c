@@ -20,7 +20,7 @@ uint64_t cache_tenure(struct cache *c, uint64_t ino)
 bool cache_leased_attr(struct cache *c, uint64_t ino, struct fs_attr *attr)
 {
     const struct entry *e = find_leased(c, ino);
-    return e && !e->pins && fs_getattr(c->fs, ino, attr) == 0;
+    return e && !e->latches && fs_getattr(c->fs, ino, attr) == 0;
 }
 
 bool cache_owns_end(struct cache *c, uint64_t ino, uint64_t off)

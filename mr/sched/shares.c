@@ -1,7 +1,7 @@
 /* shares.c - see shares.h. */
 #include "mr/sched/shares.h"
 
-#define TRIAL_NS (500 * NS_PER_MS) /* A shorter time says more about starting processes than about the mapper. */
+#define TIMED_NS (500 * NS_PER_MS) /* A shorter time says more about starting processes than about the mapper. */
 
 /* With a time D for decompressing and M for mapping, k readers cost kD + M, which is at most 2(D + M) up to
  * k = 2 + M/D. The margin allows for tasks that have waited for a processor. */
@@ -10,7 +10,7 @@
 static double share_ns(const struct sched_stream *s, uint64_t now)
 {
     uint64_t total = s->timed_ns + (s->is_timing ? now - s->timed_since : 0);
-    if (total < TRIAL_NS) return 0;
+    if (total < TIMED_NS) return 0;
     double finished = s->timed_n ? (double)s->timed_ns / s->timed_n : 0, all = (double)total / (s->timed_n + 1);
     return finished > all ? finished : all;
 }

@@ -42,9 +42,9 @@ void mr__pages_free(void *pages, size_t bytes) { check(!pages || munmap(pages, b
 size_t mr__pages_affordable(size_t bytes)
 {
     for (; bytes > MIB; bytes /= 2) {
-        void *trial = map_pages(SPACE_SHARE * bytes);
-        if (trial == MAP_FAILED) continue;
-        mr__pages_free(trial, SPACE_SHARE * bytes);
+        void *probe = map_pages(SPACE_SHARE * bytes);
+        if (probe == MAP_FAILED) continue;
+        mr__pages_free(probe, SPACE_SHARE * bytes);
         break;
     }
     return bytes;

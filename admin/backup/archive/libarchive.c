@@ -10,9 +10,9 @@ struct libarchive libarchive;
 #define IMPORT(name) {"archive_" #name, &libarchive.name},
 static const struct io_import imports[] = {LIBARCHIVE_FUNCTIONS(IMPORT)};
 
-int backup__libarchive_load(struct backup_job *job)
+int backup__libarchive_load(struct backup_cmd *cmd)
 {
     const char *error =
         io_library_load("libarchive.so.13", "libarchive 3.6 or later", imports, sizeof imports / sizeof *imports);
-    return error ? backup_fail(job, -ELIBACC, "%s", error) : job->err;
+    return error ? backup_fail(cmd, -ELIBACC, "%s", error) : cmd->err;
 }

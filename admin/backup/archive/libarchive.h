@@ -75,7 +75,7 @@ extern struct libarchive {
     LIBARCHIVE_FUNCTIONS(LIBARCHIVE_POINTER)
 } libarchive;
 
-/* Returns job->err. */
-int backup__libarchive_load(struct backup_job *job);
+/* Returns cmd->err. */
+int backup__libarchive_load(struct backup_cmd *cmd);
 
 #endif

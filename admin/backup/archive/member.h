@@ -4,7 +4,7 @@
 
 #include <sys/stat.h>
 
-#include "admin/backup/job.h"
+#include "admin/backup/cmd.h"
 #include "fs/accounts/marks.h"
 #include "admin/backup/archive/libarchive.h"
 #include "admin/backup/archive/pax.h"

@@ -6,7 +6,7 @@
 #ifndef QFS_BACKUP_PAX_H
 #define QFS_BACKUP_PAX_H
 
-#include "admin/backup/job.h"
+#include "admin/backup/cmd.h"
 
 #define PAX_BYTES_MAX ((size_t)MIB) /* libarchive accepts no larger header */
 

@@ -24,7 +24,7 @@ static struct slice take_extended_header(struct backup__reader *r, size_t length
         put_bytes(&r->header, bytes);
     if (r->header.n < total || !backup__pax_take(&r->pax, r->header.p + TAR_BLOCK, length))
         backup__source_damaged(r->source, "an extended header is incomplete or malformed");
-    else if (r->job->archive.index) /* The backups of 0.5.0 and earlier have such names. */
+    else if (r->cmd->archive.index) /* The backups of 0.5.0 and earlier have such names. */
         backup__pax_hide_cut_name(r->header.p + TAR_BLOCK, length);
     return buf_slice(&r->header);
 }
@@ -36,7 +36,7 @@ static struct slice next_input(struct backup__reader *r)
     if (r->unread.n == 0) r->unread = backup__source_next(r->source);
     size_t records = r->in_data ? 0 : records_at(r, 0), length = TAR_BLOCK;
     if (records > PAX_BYTES_MAX) backup__source_damaged(r->source, "an extended header is larger than 1 MiB");
-    if (r->job->err || r->unread.n == 0) return slice_str("");
+    if (r->cmd->err || r->unread.n == 0) return slice_str("");
     if (records) return take_extended_header(r, records);
     while (length < r->unread.n && !records_at(r, length)) length += TAR_BLOCK;
     return take_bytes(r, length);
@@ -47,14 +47,14 @@ static la_ssize_t on_input(struct archive *decoder, void *reader, const void **o
     struct backup__reader *r = reader;
     struct slice bytes = next_input(r);
     *out = bytes.p;
-    return r->job->err ? -1 : (la_ssize_t)bytes.n;
+    return r->cmd->err ? -1 : (la_ssize_t)bytes.n;
 }
 
-void backup__reader_open(struct backup__reader *r, struct backup_job *job, int fd)
+void backup__reader_open(struct backup__reader *r, struct backup_cmd *cmd, int fd)
 {
-    *r = (struct backup__reader){.job = job, .decoder = libarchive.read_new()};
+    *r = (struct backup__reader){.cmd = cmd, .decoder = libarchive.read_new()};
     check(r->decoder);
-    r->source = backup__source_open(job, fd, &r->member.path);
+    r->source = backup__source_open(cmd, fd, &r->member.path);
     r->unread = backup__source_next(r->source);
     r->is_later_part = backup__pax_is_later_part(r->unread);
     libarchive.read_support_format_tar(r->decoder);
@@ -75,7 +75,7 @@ static bool lists_absent_entry(struct backup__reader *r)
     struct slice list;
     uint8_t before = 0;
     bool lacks = false;
-    for (uint64_t off; backup__reader_data(r, &list, &off); r->job->progress.bytes -= list.n)
+    for (uint64_t off; backup__reader_data(r, &list, &off); r->cmd->progress.bytes -= list.n)
         lacks |= backup__pax_lacks_entries(list, &before);
     return lacks;
 }
@@ -83,14 +83,14 @@ static bool lists_absent_entry(struct backup__reader *r)
 static void take_entry(struct backup__reader *r, struct archive_entry *entry)
 {
     struct backup__member *member = &r->member;
-    bool own = r->job->archive.index != 0;
+    bool own = r->cmd->archive.index != 0;
     buf_clear(&r->previous_path);
     put_bytes(&r->previous_path, buf_slice(&member->path));
     const char *refusal = backup__member_from_entry(member, entry, &r->pax, own);
     const char *path = libarchive.entry_pathname(entry);
     r->partial = r->pax.lacks_entries;
     backup__pax_clear(&r->pax);
-    if (refusal) backup_fail(r->job, -EINVAL, "cannot restore " PATH_FORMAT ": %s", path ? path : "", refusal);
+    if (refusal) backup_fail(r->cmd, -EINVAL, "cannot restore " PATH_FORMAT ": %s", path ? path : "", refusal);
     if (member->hard_link)
         r->repeated = slice_eq(buf_slice(&member->path), buf_slice(&member->link));
     else
@@ -101,11 +101,11 @@ static void take_entry(struct backup__reader *r, struct archive_entry *entry)
     r->unfinished = own && !r->repeated && backup__member_is_unfinished(member);
     if (S_ISDIR(member->attr.mode) && member->attr.size) r->partial |= lists_absent_entry(r);
     struct slice time;
-    if (r->members == 0) r->job->archive.time_s = 0;
+    if (r->members == 0) r->cmd->archive.time_s = 0;
     if (own && !member->path.n && backup__member_get_xattr(member, TIME_XATTR, &time))
-        backup__decimal(time, &r->job->archive.time_s);
-    bool is_removal_list = r->job->archive.base_id && r->members == 0;
-    r->job->progress.entries += !r->repeated && !is_removal_list;
+        backup__decimal(time, &r->cmd->archive.time_s);
+    bool is_removal_list = r->cmd->archive.base_id && r->members == 0;
+    r->cmd->progress.entries += !r->repeated && !is_removal_list;
     r->members++;
 }
 
@@ -116,7 +116,7 @@ bool backup__reader_next(struct backup__reader *r)
     uint64_t off;
     while (r->in_data && backup__reader_data(r, &bytes, &off)) {
     }
-    if (r->job->err) return false;
+    if (r->cmd->err) return false;
     int status = libarchive.read_next_header(r->decoder, &entry);
     r->in_data = true;
     r->rest.n = 0;
@@ -126,7 +126,7 @@ bool backup__reader_next(struct backup__reader *r)
         take_entry(r, entry);
     else
         backup__source_fail(r->source, r->decoder);
-    return status != ARCHIVE_EOF && !r->job->err;
+    return status != ARCHIVE_EOF && !r->cmd->err;
 }
 
 bool backup__reader_data(struct backup__reader *r, struct slice *bytes, uint64_t *off)
@@ -134,13 +134,13 @@ bool backup__reader_data(struct backup__reader *r, struct slice *bytes, uint64_t
     const void *data;
     size_t size;
     la_int64_t at;
-    int status = r->job->err ? ARCHIVE_EOF : libarchive.read_data_block(r->decoder, &data, &size, &at);
+    int status = r->cmd->err ? ARCHIVE_EOF : libarchive.read_data_block(r->decoder, &data, &size, &at);
     if (status < ARCHIVE_OK) backup__source_fail(r->source, r->decoder);
     r->in_data = status == ARCHIVE_OK;
     if (!r->in_data) return false;
     *bytes = slice_of(data, size);
     *off = (uint64_t)at;
-    r->job->progress.bytes += size;
+    r->cmd->progress.bytes += size;
     return true;
 }
 
@@ -169,32 +169,32 @@ void backup__reader_close(struct backup__reader *r)
     buf_free(&r->previous_path);
 }
 
-static int read_all(struct backup_job *job, int fd)
+static int read_all(struct backup_cmd *cmd, int fd)
 {
     struct backup__reader reader;
-    job->progress.verifying = true;
-    backup__reader_open(&reader, job, fd);
+    cmd->progress.verifying = true;
+    backup__reader_open(&reader, cmd, fd);
     while (backup__reader_next(&reader)) {
-        if (reader.omitted) backup__warn_of_omitted(job, &reader.member.path);
-        if (reader.unfinished) backup__warn_of_unfinished(job, &reader.member.path);
+        if (reader.omitted) backup__warn_of_omitted(cmd, &reader.member.path);
+        if (reader.unfinished) backup__warn_of_unfinished(cmd, &reader.member.path);
     }
     backup__reader_close(&reader);
-    return job->err;
+    return cmd->err;
 }
 
 bool backup_may_be_archive(struct io_loop *loop, int fd)
 {
-    struct backup_job job = {.loop = loop};
+    struct backup_cmd cmd = {.loop = loop};
     struct backup__reader reader;
-    if (backup__libarchive_load(&job)) return true;
-    backup__reader_open(&reader, &job, fd);
+    if (backup__libarchive_load(&cmd)) return true;
+    backup__reader_open(&reader, &cmd, fd);
     backup__reader_next(&reader);
     backup__reader_close(&reader);
-    return job.archive.index || reader.members;
+    return cmd.archive.index || reader.members;
 }
 
-int backup_verify(struct backup_job *job, int fd)
+int backup_verify(struct backup_cmd *cmd, int fd)
 {
-    if (backup__libarchive_load(job) || read_all(job, fd) || job->archive.index) return job->err;
-    return backup_fail(job, -EINVAL, "this tar archive is not a quorumfs backup: it has no checksums to verify");
+    if (backup__libarchive_load(cmd) || read_all(cmd, fd) || cmd->archive.index) return cmd->err;
+    return backup_fail(cmd, -EINVAL, "this tar archive is not a quorumfs backup: it has no checksums to verify");
 }

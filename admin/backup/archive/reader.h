@@ -1,4 +1,4 @@
-/* reader.h - reads the members of a backup or another tar archive, and counts them in the job's progress. */
+/* reader.h - reads the members of a backup or another tar archive, and counts them in the command's progress. */
 #ifndef QFS_BACKUP_READER_H
 #define QFS_BACKUP_READER_H
 
@@ -6,7 +6,7 @@
 #include "admin/backup/archive/source.h"
 
 struct backup__reader {
-    struct backup_job *job;
+    struct backup_cmd *cmd;
     struct backup__source *source;
     struct archive *decoder;
     struct slice unread; /* from the source; starts at a block boundary */
@@ -26,7 +26,7 @@ struct backup__reader {
     uint64_t rest_off;
 };
 
-void backup__reader_open(struct backup__reader *reader, struct backup_job *job, int fd);
+void backup__reader_open(struct backup__reader *reader, struct backup_cmd *cmd, int fd);
 /* Moves to the next member. Returns false after a failure, or at the end of a complete archive. */
 bool backup__reader_next(struct backup__reader *reader);
 /* Finds the member's next data and its offset in the file. Returns false after a failure or at its end. */

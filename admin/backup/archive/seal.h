@@ -5,7 +5,7 @@
 #ifndef QFS_BACKUP_SEAL_H
 #define QFS_BACKUP_SEAL_H
 
-#include "admin/backup/job.h"
+#include "admin/backup/cmd.h"
 
 enum { TAR_BLOCK = 512, SEAL_BYTES = 2 * TAR_BLOCK };
 

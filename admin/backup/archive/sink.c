@@ -14,7 +14,7 @@
 #define STALL_CHECK_NS   (100 * NS_PER_MS)
 
 struct backup__sink {
-    struct backup_job *job;
+    struct backup_cmd *cmd;
     struct buf filling;
     bool busy;
     _Atomic uint64_t written;
@@ -68,23 +68,23 @@ static void buffer_written(void *sink)
 {
     struct backup__sink *s = sink;
     s->busy = false;
-    if (s->err) backup_fail(s->job, s->err, "cannot write the archive: %s", err_text(s->err));
-    io_loop_stop(s->job->loop);
+    if (s->err) backup_fail(s->cmd, s->err, "cannot write the archive: %s", err_text(s->err));
+    io_loop_stop(s->cmd->loop);
 }
 
 static int await_thread(struct backup__sink *s)
 {
-    struct backup_job *job = s->job;
-    uint64_t seen = s->written, since = clock_now(io_clock(job->loop));
-    while (s->busy && !job->err) {
-        uint64_t now = clock_now(io_clock(job->loop)), written = s->written;
+    struct backup_cmd *cmd = s->cmd;
+    uint64_t seen = s->written, since = clock_now(io_clock(cmd->loop));
+    while (s->busy && !cmd->err) {
+        uint64_t now = clock_now(io_clock(cmd->loop)), written = s->written;
         if (written != seen) since = now;
         seen = written;
-        if (job->archive.stall_ms && (now - since) / NS_PER_MS >= job->archive.stall_ms)
-            return backup_fail(job, -ETIME, "the output has stalled; check its reader, or raise --stall-timeout");
-        backup__run_for(job, STALL_CHECK_NS);
+        if (cmd->archive.stall_ms && (now - since) / NS_PER_MS >= cmd->archive.stall_ms)
+            return backup_fail(cmd, -ETIME, "the output has stalled; check its reader, or raise --stall-timeout");
+        backup__run_for(cmd, STALL_CHECK_NS);
     }
-    return job->err;
+    return cmd->err;
 }
 
 static void hand_over(struct backup__sink *s, bool last)
@@ -96,14 +96,14 @@ static void hand_over(struct backup__sink *s, bool last)
     buf_clear(&s->filling);
     s->last = last;
     s->busy = true;
-    io_work(s->job->loop, write_buffer, buffer_written, s);
+    io_work(s->cmd->loop, write_buffer, buffer_written, s);
 }
 
-struct backup__sink *backup__sink_open(struct backup_job *job, int fd, bool compress)
+struct backup__sink *backup__sink_open(struct backup_cmd *cmd, int fd, bool compress)
 {
     struct stat st;
     struct backup__sink *s = xcalloc(1, sizeof *s);
-    s->job = job;
+    s->cmd = cmd;
     s->fd = fd;
     s->regular = fstat(fd, &st) == 0 && S_ISREG(st.st_mode);
     if (compress) {
@@ -118,7 +118,7 @@ void backup__sink_flush(struct backup__sink *s) { hand_over(s, false); }
 
 void backup__sink_write(struct backup__sink *s, struct slice bytes)
 {
-    while (bytes.n && !s->job->err) {
+    while (bytes.n && !s->cmd->err) {
         size_t n = min_u64(bytes.n, BUFFER_BYTES - s->filling.n);
         buf_append(&s->filling, bytes.p, n);
         bytes = slice_sub(bytes, n, bytes.n - n);
@@ -130,7 +130,7 @@ void backup__sink_close(struct backup__sink *s)
 {
     hand_over(s, true);
     await_thread(s);
-    s->job->archive.stuck = s->busy;
+    s->cmd->archive.stuck = s->busy;
     if (s->busy) return;
     ZSTD_freeCCtx(s->zstd);
     buf_free(&s->filling);

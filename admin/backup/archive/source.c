@@ -17,7 +17,7 @@
 enum { BUFFER_BYTES = 256 * 1024, POLL_MS = 5 };
 
 struct backup__source {
-    struct backup_job *job;
+    struct backup_cmd *cmd;
     struct buf *member;
     int fd;
     struct slice input;  /* the part of `raw` that has not been passed on */
@@ -35,11 +35,11 @@ struct backup__source {
 void backup__source_damaged(struct backup__source *s, const char *cause)
 {
     if (s->member->n)
-        backup_fail(s->job, QE_CORRUPT,
+        backup_fail(s->cmd, QE_CORRUPT,
                     "the archive is truncated or damaged near " PATH_FORMAT ": %s; use another copy",
                     backup__text(s->member), cause);
     else
-        backup_fail(s->job, QE_CORRUPT, "the input is truncated or damaged, or is not a tar archive: %s", cause);
+        backup_fail(s->cmd, QE_CORRUPT, "the input is truncated or damaged, or is not a tar archive: %s", cause);
 }
 
 void backup__source_fail(struct backup__source *s, struct archive *decoder)
@@ -51,15 +51,15 @@ void backup__source_fail(struct backup__source *s, struct archive *decoder)
 /* Appends to s->input. Returns false at the end of the file and after a failure. */
 static bool read_more(struct backup__source *s)
 {
-    while (!s->job->err) {
+    while (!s->cmd->err) {
         if (poll(&(struct pollfd){.fd = s->fd, .events = POLLIN}, 1, POLL_MS) <= 0) {
-            backup__run_for(s->job, POLL_MS * NS_PER_MS);
+            backup__run_for(s->cmd, POLL_MS * NS_PER_MS);
             continue;
         }
         ssize_t n = read(s->fd, s->raw + s->input.n, sizeof s->raw - s->input.n);
         if (n > 0) s->input = slice_of(s->raw, s->input.n + (size_t)n);
         if (n >= 0) return n > 0;
-        if (errno != EINTR && errno != EAGAIN) backup_fail(s->job, -EIO, "cannot read the archive: %m");
+        if (errno != EINTR && errno != EAGAIN) backup_fail(s->cmd, -EIO, "cannot read the archive: %m");
     }
     return false;
 }
@@ -89,14 +89,14 @@ static la_ssize_t on_input(struct archive *decompressor, void *source, const voi
     struct backup__source *s = source;
     struct slice bytes = s->gzip ? next_inflated(s) : next_raw(s);
     *out = bytes.p;
-    return s->job->err ? -1 : (la_ssize_t)bytes.n;
+    return s->cmd->err ? -1 : (la_ssize_t)bytes.n;
 }
 
 /* Only the end of the input leaves the buffer partly filled. */
 static void refill(struct backup__source *s)
 {
-    backup__run_for(s->job, 0);
-    la_ssize_t n = s->job->err ? 0 : libarchive.read_data(s->decompressor, s->plain, sizeof s->plain);
+    backup__run_for(s->cmd, 0);
+    la_ssize_t n = s->cmd->err ? 0 : libarchive.read_data(s->decompressor, s->plain, sizeof s->plain);
     if (n < 0) backup__source_fail(s, s->decompressor);
     s->unread = slice_of(s->plain, n < 0 ? 0 : (size_t)n);
     size_t content = s->unread.n;
@@ -120,20 +120,20 @@ static void open_decompressor(struct backup__source *s)
         backup__source_fail(s, a);
 }
 
-struct backup__source *backup__source_open(struct backup_job *job, int fd, struct buf *member)
+struct backup__source *backup__source_open(struct backup_cmd *cmd, int fd, struct buf *member)
 {
     struct backup__source *s = xcalloc(1, sizeof *s);
-    s->job = job;
+    s->cmd = cmd;
     s->fd = fd;
     s->member = member;
     open_decompressor(s);
     refill(s);
     int sealed = backup__seal_first(s->unread, &s->seal);
-    if (sealed == QE_VERSION) backup_fail(job, sealed, "the backup is damaged or needs a newer release of quorumfs");
+    if (sealed == QE_VERSION) backup_fail(cmd, sealed, "the backup is damaged or needs a newer release of quorumfs");
     if (sealed == QE_CORRUPT) backup__source_damaged(s, "the first header is invalid");
-    job->archive.index = s->seal.index;
-    job->archive.id = s->seal.id;
-    job->archive.base_id = s->seal.base_id;
+    cmd->archive.index = s->seal.index;
+    cmd->archive.id = s->seal.id;
+    cmd->archive.base_id = s->seal.base_id;
     backup__seal_record(&s->seal, false, s->first_record);
     return s;
 }
@@ -160,9 +160,9 @@ struct slice backup__source_next(struct backup__source *s)
     }
     size_t length = TAR_BLOCK;
     while (length < s->unread.n && !record_at(s, length)) length += TAR_BLOCK;
-    struct slice bytes = slice_of(s->unread.p, s->job->err ? 0 : min_u64(length, s->unread.n));
+    struct slice bytes = slice_of(s->unread.p, s->cmd->err ? 0 : min_u64(length, s->unread.n));
     for (size_t at = 0; s->seal.index && at + TAR_BLOCK <= bytes.n; at += TAR_BLOCK)
-        s->job->damaged += backup__seal_get_omitted(&s->seal, bytes.p + at);
+        s->cmd->damaged += backup__seal_get_omitted(&s->seal, bytes.p + at);
     backup__seal_add(&s->seal, bytes);
     s->unread = slice_sub(s->unread, bytes.n, s->unread.n - bytes.n);
     return bytes;

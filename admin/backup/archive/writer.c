@@ -12,7 +12,7 @@
 #define TAG_LEAD_BYTE  0xf3 /* starts the Unicode tag characters, which iconv drops when libarchive reads a name */
 
 struct backup__writer {
-    struct backup_job *job;
+    struct backup_cmd *cmd;
     struct backup__sink *sink;
     struct backup__seal seal;
     uint64_t sealed_at;
@@ -45,7 +45,7 @@ static void emit_seal(struct backup__writer *w, bool last)
 static void emit_omitted(struct backup__writer *w)
 {
     char block[TAR_BLOCK];
-    backup__seal_put_omitted(&w->seal, w->job->damaged, block);
+    backup__seal_put_omitted(&w->seal, w->cmd->damaged, block);
     emit(w, slice_of(block, sizeof block));
 }
 
@@ -62,7 +62,7 @@ static la_ssize_t on_output(struct archive *encoder, void *writer, const void *b
 {
     struct backup__writer *w = writer;
     size_t filler = min_u64(size, w->bypassed);
-    if (w->job->err) return -1;
+    if (w->cmd->err) return -1;
     w->bypassed -= filler;
     if (encoder == w->encoder && filler < size)
         (w->sparse && w->in_header ? emit_header_part : emit)(w,
@@ -74,7 +74,7 @@ static void require(struct backup__writer *w, bool succeeded)
 {
     if (succeeded) return;
     const char *cause = libarchive.error_string(w->encoder);
-    backup_fail(w->job, -EIO, "cannot encode the archive: %s", cause ? cause : "libarchive failed");
+    backup_fail(w->cmd, -EIO, "cannot encode the archive: %s", cause ? cause : "libarchive failed");
 }
 
 static struct archive *new_encoder(struct backup__writer *w, const char *options)
@@ -88,13 +88,13 @@ static struct archive *new_encoder(struct backup__writer *w, const char *options
     return w->encoder;
 }
 
-struct backup__writer *backup__writer_open(struct backup_job *job, int fd, bool compress)
+struct backup__writer *backup__writer_open(struct backup_cmd *cmd, int fd, bool compress)
 {
     struct backup__writer *w = xmalloc(sizeof *w);
     *w = (struct backup__writer){
-        .job = job,
-        .sink = backup__sink_open(job, fd, compress),
-        .seal = {.id = job->archive.id, .base_id = job->archive.base_id, .index = job->archive.index},
+        .cmd = cmd,
+        .sink = backup__sink_open(cmd, fd, compress),
+        .seal = {.id = cmd->archive.id, .base_id = cmd->archive.base_id, .index = cmd->archive.index},
         .utf8 = newlocale(LC_CTYPE_MASK, "C.UTF-8", NULL),
         .entry = libarchive.entry_new()};
     check(w->entry);
@@ -128,7 +128,7 @@ uint64_t backup__writer_begin(struct backup__writer *w, struct backup__member *m
     size_t count = member->ranges.n / sizeof *ranges;
     uint64_t bytes = 0;
     if (member->path.n > NAME_BYTES_MAX)
-        backup_fail(w->job, -ENAMETOOLONG, "a path is longer than 128 KiB: " PATH_FORMAT, backup__text(&member->path));
+        backup_fail(w->cmd, -ENAMETOOLONG, "a path is longer than 128 KiB: " PATH_FORMAT, backup__text(&member->path));
     if (w->seal.offset - w->sealed_at >= SEAL_INTERVAL) emit_seal(w, false);
     w->xattrs = reader_of(buf_slice(&member->xattrs));
     backup__member_to_entry(member, &w->xattrs, libarchive.entry_clear(w->entry));
@@ -157,7 +157,7 @@ void backup__writer_data(struct backup__writer *w, struct slice bytes)
 /* Attributes that do not fit into one header follow in repetitions of a directory, or in links of a file to itself. */
 void backup__writer_end(struct backup__writer *w, struct backup__member *member)
 {
-    while (!w->job->err) {
+    while (!w->cmd->err) {
         require(w, libarchive.write_finish_entry(w->encoder) == ARCHIVE_OK && w->bypassed == 0);
         if (reader_left(&w->xattrs) == 0) return;
         member->hard_link = !S_ISDIR(member->attr.mode);
@@ -173,7 +173,7 @@ void backup__writer_close(struct backup__writer *w)
     /* tar closes a pipe at the end marker, so the marker and the last seal must enter it in one atomic write. */
     backup__sink_flush(w->sink);
     require(w, libarchive.write_close(w->encoder) == ARCHIVE_OK);
-    if (w->job->damaged) emit_omitted(w);
+    if (w->cmd->damaged) emit_omitted(w);
     emit_seal(w, true);
     w->encoder = NULL;
     libarchive.write_free(w->text);

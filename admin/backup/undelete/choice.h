@@ -82,12 +82,12 @@ struct backup_fuller backup_find_fuller(struct backup_history *h, const struct b
 
 struct backup_cluster_history {
     struct backup_history history;
-    struct backup_job *job;
+    struct backup_cmd *cmd;
     const struct fs_snapshot *snapshots; /* oldest first */
     const char *path;
 };
-/* A failure of the job makes the remaining snapshots appear to lack the path. */
-struct backup_cluster_history backup_cluster_history(struct backup_job *job, const struct fs_snapshot *snapshots,
+/* A failure of the command makes the remaining snapshots appear to lack the path. */
+struct backup_cluster_history backup_cluster_history(struct backup_cmd *cmd, const struct fs_snapshot *snapshots,
                                                      size_t count, const char *path);
 const struct fs_snapshot *backup_snapshot_of(const struct backup_cluster_history *h, size_t age);
 

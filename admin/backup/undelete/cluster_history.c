@@ -21,7 +21,7 @@ static bool find_version(struct backup_history *history, size_t age, struct back
     const struct fs_snapshot *s = backup_snapshot_of(h, age);
     out->snapshot = s->name;
     out->taken_s = s->time / (int64_t)NS_PER_S;
-    return !h->job->err && backup_find(h->job, s, h->path, &out->attr, NULL) == 0;
+    return !h->cmd->err && backup_find(h->cmd, s, h->path, &out->attr, NULL) == 0;
 }
 
 /* Returns the age of the snapshot that a run in a mount has named in its mark, or the number of snapshots if that is
@@ -30,7 +30,7 @@ static size_t read_mark_of_user(const struct backup_cluster_history *h, uint64_t
 {
     SCOPED_BUF name = {0};
     size_t age = 0;
-    if (!S_ISDIR(dir->mode) || !dir->has_xattr || backup__get_xattr(h->job, dir->ino | tag, FS_USER_MARK, &name) < 0)
+    if (!S_ISDIR(dir->mode) || !dir->has_xattr || backup__get_xattr(h->cmd, dir->ino | tag, FS_USER_MARK, &name) < 0)
         return SIZE_MAX;
     while (age < h->history.count && !slice_eq(backup_snapshot_of(h, age)->name, buf_slice(&name))) age++;
     return age;
@@ -39,12 +39,12 @@ static size_t read_mark_of_user(const struct backup_cluster_history *h, uint64_t
 static bool is_omitted(struct backup_history *history, const struct backup_version *version)
 {
     const struct backup_cluster_history *h = cluster_of(history);
-    const struct backup__tree tree = backup__tree_followed(h->job, backup_snapshot_of(h, version->age));
+    const struct backup__tree tree = backup__tree_followed(h->cmd, backup_snapshot_of(h, version->age));
     struct backup__member dir = {0};
     SCOPED_BUF key = {0};
-    const bool asks = S_ISDIR(version->attr.mode) && backup__path_argument(h->job, h->path, &key) == 0;
-    const int err = asks ? backup__scan_top(h->job, tree, buf_slice(&key), &dir) : 0;
-    if (err && err != -ESTALE) backup__read_failed(h->job, err, &key);
+    const bool asks = S_ISDIR(version->attr.mode) && backup__path_argument(h->cmd, h->path, &key) == 0;
+    const int err = asks ? backup__scan_top(h->cmd, tree, buf_slice(&key), &dir) : 0;
+    if (err && err != -ESTALE) backup__read_failed(h->cmd, err, &key);
     const bool omitted = backup__member_is_excluded(&dir);
     backup__member_free(&dir);
     return omitted;
@@ -54,7 +54,7 @@ static bool is_unfinished(struct backup_history *history, const struct backup_ve
 {
     const struct backup_cluster_history *h = cluster_of(history);
     const struct fs_snapshot *s = backup_snapshot_of(h, version->age);
-    return backup_unfinished(h->job, s, &version->attr) ||
+    return backup_unfinished(h->cmd, s, &version->attr) ||
            read_mark_of_user(h, fs_snapshot_tag(s->id), &version->attr) != SIZE_MAX;
 }
 
@@ -63,7 +63,7 @@ static size_t find_interrupted(struct backup_history *history, const char *targe
     const struct backup_cluster_history *h = cluster_of(history);
     struct fs_attr dir;
     size_t age = 0;
-    uint32_t id = backup_find(h->job, NULL, target, &dir, NULL) ? 0 : backup_unfinished(h->job, NULL, &dir);
+    uint32_t id = backup_find(h->cmd, NULL, target, &dir, NULL) ? 0 : backup_unfinished(h->cmd, NULL, &dir);
     while (age < history->count && backup_snapshot_of(h, age)->id != id) age++;
     return id ? age : min_u64(read_mark_of_user(h, 0, &dir), history->count);
 }
@@ -86,25 +86,25 @@ static bool count_change(void *ctx, struct fs_path_change *change)
     return false;
 }
 
-/* A comparison only leads to a note, so nothing but an interruption makes the job fail. */
+/* A comparison only leads to a note, so nothing but an interruption makes the command fail. */
 static bool compare_versions(struct backup_history *history, const struct backup_version *older,
                              const struct backup_version *newer, struct backup_count *out)
 {
     const struct backup_cluster_history *h = cluster_of(history);
-    struct backup_job *job = h->job;
-    struct backup__tree trees[2] = {backup__tree_followed(job, backup_snapshot_of(h, older->age)),
-                                    backup__tree_followed(job, backup_snapshot_of(h, newer->age))};
+    struct backup_cmd *cmd = h->cmd;
+    struct backup__tree trees[2] = {backup__tree_followed(cmd, backup_snapshot_of(h, older->age)),
+                                    backup__tree_followed(cmd, backup_snapshot_of(h, newer->age))};
     const struct backup__selector selector = {.any_number = true, .wants = count_change, .ctx = out};
     SCOPED_BUF key = {0};
     struct buf picks = {0};
-    job->action = "compare";
-    backup__path_argument(job, h->path, &key);
-    backup__select_changes(job, trees, &key, &selector, &picks);
-    if (!job->err) backup__scan_both(job, trees, SPARES_NEWER, &key, count_pair, out);
+    cmd->action = "compare";
+    backup__path_argument(cmd, h->path, &key);
+    backup__select_changes(cmd, trees, &key, &selector, &picks);
+    if (!cmd->err) backup__scan_both(cmd, trees, SPARES_NEWER, &key, count_pair, out);
     backup__picks_free(&picks);
-    int err = job->err;
+    int err = cmd->err;
     if (err) out->missing = 0;
-    if (err != -EINTR) job->err = 0;
+    if (err != -EINTR) cmd->err = 0;
     return !err || err == -ESTALE; /* The snapshot has just been deleted. */
 }
 
@@ -112,13 +112,13 @@ static int find_unreadable(struct backup_history *history, const struct backup_v
                            struct backup_check *check)
 {
     const struct backup_cluster_history *h = cluster_of(history);
-    return backup_find_unreadable(h->job, backup_snapshot_of(h, version->age), h->path, check);
+    return backup_find_unreadable(h->cmd, backup_snapshot_of(h, version->age), h->path, check);
 }
 
-struct backup_cluster_history backup_cluster_history(struct backup_job *job, const struct fs_snapshot *snapshots,
+struct backup_cluster_history backup_cluster_history(struct backup_cmd *cmd, const struct fs_snapshot *snapshots,
                                                      size_t count, const char *path)
 {
     static const struct backup_history_ops ops = {find_version,     is_omitted,       is_unfinished,
                                                   find_interrupted, compare_versions, find_unreadable};
-    return (struct backup_cluster_history){{&ops, count, COMPARED_MAX}, job, snapshots, path};
+    return (struct backup_cluster_history){{&ops, count, COMPARED_MAX}, cmd, snapshots, path};
 }

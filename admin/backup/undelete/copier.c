@@ -43,7 +43,7 @@ static void set_mark(struct backup__copier *c, struct backup__directory *dir, bo
 {
     char text[sizeof "4294967295" MARK_CREATED];
     const char *suffix = dir->draft && dir->draft->is_lent ? MARK_LENT : MARK_CREATED;
-    snprintf(text, sizeof text, "%" PRIu32 "%s", c->job->snapshot->id, created ? suffix : "");
+    snprintf(text, sizeof text, "%" PRIu32 "%s", c->cmd->snapshot->id, created ? suffix : "");
     backup__inode_change(
         dir->inode, &(struct kv_op){.code = KV_SETXATTR, .name = slice_str(UNFINISHED_XATTR), .data = slice_str(text)});
     dir->marked = true;
@@ -95,8 +95,8 @@ static void finish_volume(struct backup__copier *c, const struct backup__directo
 {
     const uint64_t id = backup__inode_number(dir->inode);
     struct backup__begun *v = dir->volume;
-    if (!backup__pipeline_drain(&c->pipeline) && !backup__copy_finish(c->job, id, &v->settings, v->flaw, v->path))
-        holds_release(c->job->holds, id);
+    if (!backup__pipeline_drain(&c->pipeline) && !backup__copy_finish(c->cmd, id, &v->settings, v->flaw, v->path))
+        holds_release(c->cmd->holds, id);
     free(v->path);
     free(v);
 }
@@ -129,7 +129,7 @@ static void pop(struct backup__copier *c)
 static void merge_directory(struct backup__copier *c, const struct backup__member *member, const struct fs_attr *found)
 {
     const struct backup__guard past = backup__member_guard(member);
-    backup__merge_enter(&c->merge, past, found ? backup__read_guard(c->job, found) : past);
+    backup__merge_enter(&c->merge, past, found ? backup__read_guard(c->cmd, found) : past);
     backup__copier_current(c)->is_merged = true;
 }
 
@@ -148,7 +148,7 @@ static void begin_volume(struct backup__copier *c, struct backup__directory *dir
     struct slice path = slice_str(backup__text(&c->shown));
     const struct slice name = dir->draft ? slice_str(dir->draft->name.text) : kv_path_last(&path);
     if (backup__pipeline_drain(&c->pipeline) ||
-        !backup__copy_volume(c->job, member, backup__inode_number(dir->inode), name, backup__text(&c->shown),
+        !backup__copy_volume(c->cmd, member, backup__inode_number(dir->inode), name, backup__text(&c->shown),
                              is_in_place(c), &settings))
         return;
     dir->volume = xmalloc(sizeof *dir->volume);
@@ -162,23 +162,23 @@ static void complete_directory(struct backup__copier *c, const struct backup__me
     struct backup__directory *dir = backup__copier_current(c);
     const bool needs_mark = !dir->is_hidden || dir->draft || backup__member_is_volume(member);
     if (needs_mark && backup__has_room_for_mark(member)) set_mark(c, dir, true);
-    if (!c->clones && !c->job->files_only && backup__member_is_volume(member)) begin_volume(c, dir, member);
+    if (!c->clones && !c->cmd->files_only && backup__member_is_volume(member)) begin_volume(c, dir, member);
     if (!dir->draft) backup__inode_restore(dir->inode, member, false);
     dir->sets_mtime = true;
-    c->job->progress.entries++;
+    c->cmd->progress.entries++;
 }
 
 /* The run that has begun the volume may still hold it. */
 static void hold_again(struct backup__copier *c, uint64_t ino)
 {
     struct fs_volume_settings found;
-    if (backup__settings_of(c->job, ino, &found) && found.volume.id == ino)
-        backup__hold(c->job, ino, backup__text(&c->shown));
+    if (backup__settings_of(c->cmd, ino, &found) && found.volume.id == ino)
+        backup__hold(c->cmd, ino, backup__text(&c->shown));
 }
 
 void backup__copier_enter(struct backup__copier *c, const struct backup__member *member, const struct fs_attr *dir)
 {
-    struct backup__mark mark = backup__read_mark(c->job, 0, dir);
+    struct backup__mark mark = backup__read_mark(c->cmd, 0, dir);
     struct backup__inode *inode = backup__inode_existing(&c->pipeline, dir->ino, buf_slice(&c->shown));
     const bool completes = mark.created || c->clones || backup__looks_unfinished(&member->attr, dir);
     if (completes && backup__member_is_volume(member) && !c->clones) hold_again(c, dir->ino);
@@ -205,8 +205,8 @@ int backup__copier_look_up(struct backup__copier *c, struct slice name, struct f
     backup__pipeline_gather(&c->pipeline);
     const struct kv_op op = {
         .code = name.n ? KV_LOOKUP : KV_GETATTR, .ino = backup__inode_number(dir->inode), .name = name};
-    int err = backup__call(c->job, &op, &reply);
-    if (err && err != -ENOENT) backup__restore_failed(c->job, err, backup__text(&c->shown));
+    int err = backup__call(c->cmd, &op, &reply);
+    if (err && err != -ENOENT) backup__restore_failed(c->cmd, err, backup__text(&c->shown));
     *out = reply.attr;
     return err;
 }
@@ -230,12 +230,12 @@ static struct backup__inode *copy_file(struct backup__copier *c, const struct ba
 {
     const struct fs_attr *attr = &member->attr;
     const struct kv_op copy = {
-        .code = KV_COPY_RANGE, .ino = attr->ino | fs_snapshot_tag(c->job->snapshot->id), .len = attr->size};
+        .code = KV_COPY_RANGE, .ino = attr->ino | fs_snapshot_tag(c->cmd->snapshot->id), .len = attr->size};
     struct backup__inode *file = backup__file_begin(at.dir, attr, name_at(at), at.shown, replaces);
     if (attr->size) backup__inode_change(file, &copy);
     backup__inode_restore(file, member, false);
     backup__file_end(file);
-    c->job->progress.bytes += attr->size;
+    c->cmd->progress.bytes += attr->size;
     return file;
 }
 
@@ -270,9 +270,9 @@ void backup__copier_warn_of_omitted(struct backup__copier *c, const struct backu
                                     const struct fs_attr *found)
 {
     const bool is_unscheduled = backup__member_is_unscheduled(member), is_empty = !found || !found->size;
-    c->job->omitted += is_unscheduled && (member->attr.size || (c->replaces && !is_empty));
-    c->job->omitted += !is_unscheduled && !found && lacks_needed_files(member);
-    backup__warn(c->job, PATH_FORMAT " %s, because %s", backup__text(&c->shown),
+    c->cmd->omitted += is_unscheduled && (member->attr.size || (c->replaces && !is_empty));
+    c->cmd->omitted += !is_unscheduled && !found && lacks_needed_files(member);
+    backup__warn(c->cmd, PATH_FORMAT " %s, because %s", backup__text(&c->shown),
                  is_empty ? "is empty" : "stays as it is",
                  is_unscheduled ? "it is a volume that " BACKUP_OMITTED_ADVICE : "snapshots leave out this volume");
 }
@@ -303,7 +303,7 @@ static bool is_admitted(struct backup__copier *c, const struct backup__member *m
 
 struct copying {
     struct backup__inode *inode;
-    bool is_shared; /* It goes to job->copy.links too. A file with protecting flags takes no new name later. */
+    bool is_shared; /* It goes to cmd->copy.links too. A file with protecting flags takes no new name later. */
 };
 
 /* Returns a reference to the file that another name of the member has become, or NULL. */
@@ -311,14 +311,14 @@ static struct backup__inode *find_copy(struct backup__copier *c, const struct fs
 {
     struct copying copying;
     struct slice key = slice_of(&attr->ino, sizeof attr->ino), row;
-    const uint64_t tagged = attr->ino | fs_snapshot_tag(c->job->snapshot->id);
+    const uint64_t tagged = attr->ino | fs_snapshot_tag(c->cmd->snapshot->id);
     if (omap_get(c->pending->copying, key, &row)) {
         memcpy(&copying, row.p, sizeof copying);
         return backup__inode_hold(copying.inode);
     }
     const bool found =
         omap_get(c->copies, key, &row) ||
-        (replaces && c->job->copy.links && omap_get(c->job->copy.links, slice_of(&tagged, sizeof tagged), &row));
+        (replaces && c->cmd->copy.links && omap_get(c->cmd->copy.links, slice_of(&tagged, sizeof tagged), &row));
     return found ? backup__inode_existing(&c->pipeline, load_u64(row.p), buf_slice(&c->shown)) : NULL;
 }
 
@@ -341,7 +341,7 @@ static void copy_leaf(struct backup__copier *c, const struct backup__member *mem
 {
     const struct fs_attr *attr = &member->attr;
     const struct copying copying = {S_ISREG(attr->mode) ? copy_file(c, member, at, replaces) : create(member, at),
-                                    c->job->copy.links && !(attr->flags & FS_FLAGS_PROTECTING)};
+                                    c->cmd->copy.links && !(attr->flags & FS_FLAGS_PROTECTING)};
     if (!S_ISREG(attr->mode)) backup__inode_restore(copying.inode, member, false);
     if (attr->nlink > 1)
         omap_put(c->pending->copying, slice_of(&attr->ino, sizeof attr->ino), slice_of(&copying, sizeof copying));
@@ -372,7 +372,7 @@ static bool link_to_survivor(struct backup__copier *c, const struct backup__memb
 static void finish_attempt(struct backup__copier *c, struct attempt *attempt, struct buf *refilled)
 {
     const struct place at = {attempt->dir.inode, buf_slice(&attempt->shown), NULL};
-    if (!backup__inode_number(attempt->link) && !c->job->err) {
+    if (!backup__inode_number(attempt->link) && !c->cmd->err) {
         if (!link_to_copy(c, &attempt->member, at, NULL)) copy_leaf(c, &attempt->member, at, NULL);
         put_bytes(refilled, slice_of(&attempt->dir, sizeof attempt->dir));
     } else {
@@ -402,10 +402,10 @@ static void settle_links(struct backup__copier *c)
         struct copying copying;
         memcpy(&copying, omap_iter_value(&it).p, sizeof copying);
         const uint64_t ino = backup__inode_number(copying.inode);
-        const uint64_t tagged = load_u64(omap_iter_key(&it).p) | fs_snapshot_tag(c->job->snapshot->id);
+        const uint64_t tagged = load_u64(omap_iter_key(&it).p) | fs_snapshot_tag(c->cmd->snapshot->id);
         omap_put(c->copies, omap_iter_key(&it), slice_of(&ino, sizeof ino));
-        if (copying.is_shared && !c->job->err)
-            omap_put(c->job->copy.links, slice_of(&tagged, sizeof tagged), slice_of(&ino, sizeof ino));
+        if (copying.is_shared && !c->cmd->err)
+            omap_put(c->cmd->copy.links, slice_of(&tagged, sizeof tagged), slice_of(&ino, sizeof ino));
         backup__inode_release(copying.inode);
     }
     omap_free(c->pending->copying);
@@ -419,8 +419,8 @@ void backup__copier_copy(struct backup__copier *c, const struct backup__member *
     backup__copier_begin_change(c);
     if (S_ISDIR(member->attr.mode)) return copy_directory(c, member);
     const struct place at = current_place(c);
-    c->job->progress.entries++;
-    backup__note_copied(c->job, &member->attr, slice_of(member->path.p, member->picked));
+    c->cmd->progress.entries++;
+    backup__note_copied(c->cmd, &member->attr, slice_of(member->path.p, member->picked));
     if (!link_to_copy(c, member, at, replaces) && (replaces || !link_to_survivor(c, member, at)))
         copy_leaf(c, member, new_place(c, member), replaces);
     if (omap_count(c->pending->copying) + c->pending->attempts.n / sizeof(struct attempt) >= UNSETTLED_MAX)
@@ -445,7 +445,7 @@ static bool copy_parent(struct backup__copier *c, const struct fs_attr *found)
     tree.picks = NULL;
     SCOPED_BUF key = {0};
     kv_path_normalize(backup__text(&c->shown), &key);
-    backup__scan_open_narrowing(&scan, c->job, tree, &key, undeletes_in_place(c));
+    backup__scan_open_narrowing(&scan, c->cmd, tree, &key, undeletes_in_place(c));
     bool exists = backup__scan_next(&scan) && S_ISDIR(scan.member.attr.mode);
     if (exists) backup__copier_narrow(c, &scan.member, found);
     if (exists && found) backup__copier_enter(c, &scan.member, found);
@@ -463,21 +463,21 @@ static void open_parents(struct backup__copier *c)
     push(c, backup__inode_existing(&c->pipeline, FS_ROOT_INO, slice_str("/")), &plain);
     struct fs_attr root;
     if (!path.n && !backup__copier_look_up(c, slice_str(""), &root)) note_flags(backup__copier_current(c), &root);
-    while (path.n && !c->job->err && !c->merge.refused) {
+    while (path.n && !c->cmd->err && !c->merge.refused) {
         struct fs_attr attr = {0};
         struct slice name = kv_path_next(&path);
         put_u8(&c->shown, '/');
         put_bytes(&c->shown, name);
         backup__text(&c->shown); /* A later terminator must not move the name. */
         bool exists = backup__copier_look_up(c, name, &attr) == 0;
-        bool may_be_ours = exists && in_place && S_ISDIR(attr.mode) && attr.btime > c->job->snapshot->time &&
+        bool may_be_ours = exists && in_place && S_ISDIR(attr.mode) && attr.btime > c->cmd->snapshot->time &&
                            (backup__looks_unfinished(&(struct fs_attr){.uid = attr.uid}, &attr) ||
-                            backup__read_mark(c->job, 0, &attr).created);
+                            backup__read_mark(c->cmd, 0, &attr).created);
         if (in_place && (!exists || may_be_ours) && copy_parent(c, exists ? &attr : NULL)) continue;
         if (exists)
             note_flags(push(c, backup__inode_existing(&c->pipeline, attr.ino, buf_slice(&c->shown)), &plain), &attr);
         else
-            backup_fail(c->job, -ENOENT,
+            backup_fail(c->cmd, -ENOENT,
                         "the cluster has no directory " PATH_FORMAT
                         "; --to needs a path in an existing directory of a mount",
                         backup__text(&c->shown) + 1);
@@ -501,11 +501,11 @@ void backup__copier_run(struct backup__copier *c, backup__copier_fn *visit)
 {
     struct backup__scan scan;
     open_parents(c);
-    if (c->job->err || c->merge.refused) return;
+    if (c->cmd->err || c->merge.refused) return;
     size_t parents = c->stack.n;
     c->top = parents + sizeof(struct backup__directory);
     c->tree.farthest = PICK_ANCESTOR;
-    backup__scan_open_narrowing(&scan, c->job, c->tree, &c->from, undeletes_in_place(c));
+    backup__scan_open_narrowing(&scan, c->cmd, c->tree, &c->from, undeletes_in_place(c));
     while (backup__scan_next(&scan)) {
         visit_member(c, &scan.member, visit);
         if (c->stack.n == parents) break; /* The top has not been entered. */
@@ -513,18 +513,18 @@ void backup__copier_run(struct backup__copier *c, backup__copier_fn *visit)
     backup__scan_close(&scan);
 }
 
-int backup__copier_open(struct backup__copier *c, struct backup_job *job, const char *from, const char *to)
+int backup__copier_open(struct backup__copier *c, struct backup_cmd *cmd, const char *from, const char *to)
 {
     *c = (struct backup__copier){
-        .job = job, .copies = omap_new(), .pending = xcalloc(1, sizeof *c->pending), .merge.job = job};
+        .cmd = cmd, .copies = omap_new(), .pending = xcalloc(1, sizeof *c->pending), .merge.cmd = cmd};
     c->pending->run = io_random();
     c->pending->copying = omap_new();
-    job->action = "restore";
-    backup__pipeline_init(&c->pipeline, job, false);
-    c->tree = backup__tree_followed(job, job->snapshot);
-    backup__path_argument(job, from, &c->from);
-    if (backup__path_argument(job, to, &c->to) == 0) backup__copier_enter_parents(c);
-    return job->err;
+    cmd->action = "restore";
+    backup__pipeline_init(&c->pipeline, cmd, false);
+    c->tree = backup__tree_followed(cmd, cmd->snapshot);
+    backup__path_argument(cmd, from, &c->from);
+    if (backup__path_argument(cmd, to, &c->to) == 0) backup__copier_enter_parents(c);
+    return cmd->err;
 }
 
 int backup__copier_close(struct backup__copier *c)
@@ -536,8 +536,8 @@ int backup__copier_close(struct backup__copier *c)
     while (c->stack.n) pop(c);
     backup__drafts_publish(c);
     backup__pipeline_finish(&c->pipeline);
-    if (is_one_draft && c->job->err) c->job->changed = false;
-    backup__mention_narrowed(c->job, c->pending->narrowed);
+    if (is_one_draft && c->cmd->err) c->cmd->changed = false;
+    backup__mention_narrowed(c->cmd, c->pending->narrowed);
     backup__merge_finish(&c->merge);
     backup__survivors_free(&c->survivors);
     omap_free(c->copies);
@@ -548,5 +548,5 @@ int backup__copier_close(struct backup__copier *c)
     buf_free(&c->stack);
     buf_free(&c->skipped);
     buf_free(&c->shown);
-    return c->job->err;
+    return c->cmd->err;
 }

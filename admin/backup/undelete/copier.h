@@ -54,7 +54,7 @@ struct backup__pending {
 };
 
 struct backup__copier {
-    struct backup_job *job;
+    struct backup_cmd *cmd;
     struct backup__pipeline pipeline;
     struct buf from, to;
     struct omap *copies; /* from an inode with several names to the number of its copy */
@@ -72,17 +72,17 @@ struct backup__copier {
     size_t top;         /* the size of the stack when the top directory is the current one; 0: it is not open */
 };
 
-/* Takes the paths. Returns job->err; the caller closes the copier in any case. */
-int backup__copier_open(struct backup__copier *c, struct backup_job *job, const char *from, const char *to);
+/* Takes the paths. Returns cmd->err; the caller closes the copier in any case. */
+int backup__copier_open(struct backup__copier *c, struct backup_cmd *cmd, const char *from, const char *to);
 /* Calls `visit` for each object of the snapshot, with its directory as the current one. The function must copy the
  * object, enter it or skip it. Missing directories above the top are recreated only if `to` is the original path. */
 typedef void backup__copier_fn(struct backup__copier *c, struct backup__member *member, struct slice name);
 void backup__copier_run(struct backup__copier *c, backup__copier_fn *visit);
-/* Waits for all changes. Returns job->err. */
+/* Waits for all changes. Returns cmd->err. */
 int backup__copier_close(struct backup__copier *c);
 
 struct backup__directory *backup__copier_current(struct backup__copier *c);
-/* Finds a name in the current directory. Only -ENOENT does not make the job fail. The root has the empty name. */
+/* Finds a name in the current directory. Only -ENOENT does not make the command fail. The root has the empty name. */
 int backup__copier_look_up(struct backup__copier *c, struct slice name, struct fs_attr *out);
 /* Creates the object if merge.h admits it, and enters it if it is a directory.
  * `replaces` is the regular file of that name, or NULL. */
@@ -92,7 +92,7 @@ void backup__copier_copy(struct backup__copier *c, const struct backup__member *
 void backup__copier_enter(struct backup__copier *c, const struct backup__member *member, const struct fs_attr *dir);
 void backup__copier_skip(struct backup__copier *c, const struct backup__member *member);
 /* Names a volume whose files the snapshot lacks. `found` is the directory that is there now, or NULL. If that leaves
- * the volume empty for the schedule's sake, it counts in job->omitted. */
+ * the volume empty for the schedule's sake, it counts in cmd->omitted. */
 void backup__copier_warn_of_omitted(struct backup__copier *c, const struct backup__member *member,
                                     const struct fs_attr *found);
 /* Must precede each change that the caller makes itself. */
@@ -106,13 +106,14 @@ void backup__drafts_discard_earlier(struct backup__copier *c, uint64_t parent);
 struct backup__draft *backup__drafts_add(struct backup__copier *c, uint64_t parent, struct slice name);
 /* Returns whether the directory c->shown of the snapshot and all those in it belong to one user, and are no volumes. */
 bool backup__drafts_may_lend(struct backup__copier *c, const struct backup__member *top);
-/* Gives all drafts their names, or discards them if the job has failed. All their changes must have been submitted. */
+/* Gives all drafts their names, or discards them if the command has failed. All their changes must have been submitted.
+ */
 void backup__drafts_publish(struct backup__copier *c);
 
 /* ---- undelete.c ---- */
 
 /* As backup_undelete(), with copier.clones. The top gets no protecting flags. */
-int backup__fill_clone(struct backup_job *job, const struct backup_clone *clone, const char *to);
+int backup__fill_clone(struct backup_cmd *cmd, const struct backup_clone *clone, const char *to);
 
 /* ---- copier_guards.c ---- */
 
@@ -120,7 +121,7 @@ int backup__fill_clone(struct backup_job *job, const struct backup_clone *clone,
 void backup__member_set_acl(struct backup__member *member, struct slice acl);
 struct backup__guard backup__member_guard(const struct backup__member *member);
 /* The inode's number has the tag of its snapshot, if it is in one. */
-struct backup__guard backup__read_guard(struct backup_job *job, const struct fs_attr *attr);
+struct backup__guard backup__read_guard(struct backup_cmd *cmd, const struct fs_attr *attr);
 /* Gives the member its narrowed permissions, if it has any (KV_SCAN_NARROWED). `found` is the object at its path, or
  * NULL. A finished directory keeps its own, and is compared with the snapshot's. */
 void backup__copier_narrow(struct backup__copier *c, struct backup__member *member, const struct fs_attr *found);
@@ -130,7 +131,7 @@ void backup__copier_enter_parents(struct backup__copier *c);
 /* ---- copier_links.c ---- */
 
 /* Returns whether `found` has the member's contents and permissions, so that it can take the member's other names. */
-bool backup__survives_as(struct backup_job *job, const struct backup__member *member, const struct fs_attr *found);
+bool backup__survives_as(struct backup_cmd *cmd, const struct backup__member *member, const struct fs_attr *found);
 /* Returns the number of the file that the member can be linked to instead of being copied, or 0. */
 uint64_t backup__copier_survivor(struct backup__copier *c, const struct backup__member *member);
 

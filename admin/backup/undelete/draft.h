@@ -15,7 +15,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-#include "admin/backup/job.h"
+#include "admin/backup/cmd.h"
 #include "base/affix.h"
 #include "fs/accounts/marks.h"
 

@@ -97,7 +97,7 @@ static bool exposes_to(const struct backup__merge *m, struct backup__guard entry
 
 static bool is_stranger(const struct backup__merge *m, struct backup__guard entry, uint32_t uid)
 {
-    return uid != 0 && uid != entry.uid && uid != m->job->copy.caller;
+    return uid != 0 && uid != entry.uid && uid != m->cmd->copy.caller;
 }
 
 static bool exposes(const struct backup__merge *m, struct backup__guard entry)
@@ -169,7 +169,7 @@ bool backup__merge_may_fill(struct backup__merge *m, const char *path)
 {
     const struct level *dir = innermost(m);
     if (dir->is_chosen || !dir->past.mode || !dir->present.mode) return true;
-    if (dir->present.uid == dir->past.uid || dir->present.uid == m->job->copy.caller) return true;
+    if (dir->present.uid == dir->past.uid || dir->present.uid == m->cmd->copy.caller) return true;
     return is_safe_stand_in(m) || refuse(m, path);
 }
 
@@ -186,13 +186,13 @@ bool backup__merge_admits(struct backup__merge *m, const char *path, struct back
 void backup__merge_finish(struct backup__merge *m)
 {
     if (m->refused)
-        backup_fail(m->job, -EPERM,
+        backup_fail(m->cmd, -EPERM,
                     PATH_FORMAT " belongs to another user (id %" PRIu32 "), so nothing has been restored into it%s. "
                                 "Restore to another path with --to, or have that directory renamed first",
                     backup__text(&m->first_path), m->first_owner,
                     m->refused > 1 ? " or into further such directories" : "");
     else if (m->first_path.n)
-        backup_fail(m->job, -EPERM,
+        backup_fail(m->cmd, -EPERM,
                     PATH_FORMAT " would become visible to more users than it was in the snapshot, so it has not been "
                                 "restored, nor have other such entries. Close the directory above it with `chmod go=`, "
                                 "or make the copy in a directory from `mkdir -m 700`",
@@ -201,9 +201,9 @@ void backup__merge_finish(struct backup__merge *m)
     buf_free(&m->first_path);
 }
 
-void backup__mention_narrowed(struct backup_job *job, uint64_t count)
+void backup__mention_narrowed(struct backup_cmd *cmd, uint64_t count)
 {
-    if (!count || job->err || !job->warn) return;
-    backup__warn(job, "%" PRIu64 " %s fewer permissions than in the snapshot, because access was withdrawn later",
+    if (!count || cmd->err || !cmd->warn) return;
+    backup__warn(cmd, "%" PRIu64 " %s fewer permissions than in the snapshot, because access was withdrawn later",
                  count, count == 1 ? "entry has" : "entries have");
 }

@@ -9,7 +9,7 @@
 #ifndef QFS_BACKUP_MERGE_H
 #define QFS_BACKUP_MERGE_H
 
-#include "admin/backup/job.h"
+#include "admin/backup/cmd.h"
 
 #define STAND_IN_XATTR "user.quorumfs.stand-in"
 
@@ -22,9 +22,9 @@ struct backup__guard {
 struct backup__guard backup__guard_of(uint32_t uid, uint32_t gid, uint32_t mode, struct slice acl);
 bool backup__same_guard(struct backup__guard a, struct backup__guard b);
 
-/* The caller sets the job and zeroes the rest. */
+/* The caller sets the command and zeroes the rest. */
 struct backup__merge {
-    struct backup_job *job;
+    struct backup_cmd *cmd;
     struct buf levels;
     uint64_t refused;      /* directories */
     struct buf first_path; /* of such a directory, or else of an entry that more users could have read */
@@ -43,9 +43,9 @@ void backup__merge_leave(struct backup__merge *m);
 bool backup__merge_may_fill(struct backup__merge *m, const char *path);
 /* The same, for an entry that is about to be created. */
 bool backup__merge_admits(struct backup__merge *m, const char *path, struct backup__guard entry);
-/* Frees the state, and makes the job fail if an entry has not been admitted. */
+/* Frees the state, and makes the command fail if an entry has not been admitted. */
 void backup__merge_finish(struct backup__merge *m);
 /* Warns that so many entries have been restored with narrowed permissions (fs/snapshots/narrowed.h). */
-void backup__mention_narrowed(struct backup_job *job, uint64_t count);
+void backup__mention_narrowed(struct backup_cmd *cmd, uint64_t count);
 
 #endif

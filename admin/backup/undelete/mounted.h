@@ -45,7 +45,7 @@ char *mounted_version_path(const struct mounted_versions *all, const struct moun
 
 /* Copies what is missing at the absolute path `target` from a version, as backup_undelete() does. An entry that is
  * denied causes a warning and does not stop it. */
-int mounted_undelete(struct backup_job *job, const struct mounted_versions *all, const struct mounted_version *version,
+int mounted_undelete(struct backup_cmd *cmd, const struct mounted_versions *all, const struct mounted_version *version,
                      const char *target);
 
 #endif

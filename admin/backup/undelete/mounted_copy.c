@@ -23,7 +23,7 @@
 
 struct copy {
     const char *snapshot;
-    struct backup_job *job;
+    struct backup_cmd *cmd;
     struct backup__merge merge;
     struct mounted__links *survivors; /* NULL for a copy under another path, which stays independent */
     struct omap *links;               /* the place of the copy, for each inode with several names */
@@ -97,9 +97,9 @@ static mode_t mode_of_copy(const struct stat *st, bool same_group)
 
 static void count(const struct task *t)
 {
-    struct backup_job *job = t->copy->job;
-    job->progress.entries++;
-    job->copy.adopted += !t->same_group || t->entry.st.st_uid != geteuid();
+    struct backup_cmd *cmd = t->copy->cmd;
+    cmd->progress.entries++;
+    cmd->copy.adopted += !t->same_group || t->entry.st.st_uid != geteuid();
     t->copy->narrowed += t->is_narrowed;
 }
 
@@ -247,7 +247,7 @@ static void remember_link(struct copy *c, const struct entry *e)
 static void note_copied(struct copy *c, const struct entry *e)
 {
     const struct fs_attr attr = mounted__attributes_of(&e->st);
-    backup__note_copied(c->job, &attr, slice_str(""));
+    backup__note_copied(c->cmd, &attr, slice_str(""));
 }
 
 static int judge(struct copy *c, const struct entry *e, int err);
@@ -289,8 +289,8 @@ static void finish_leaf(struct mounted__task *base)
     struct task *t = container_of(base, struct task, base);
     struct copy *c = t->copy;
     if (!t->first.n) omap_del(c->copying, link_key(&t->entry));
-    c->job->progress.entries += t->is_linked;
-    c->job->changed |= !t->err && !t->entry.draft_end;
+    c->cmd->progress.entries += t->is_linked;
+    c->cmd->changed |= !t->err && !t->entry.draft_end;
     if (!t->err && !t->is_linked) {
         count(t);
         remember_link(c, &t->entry);
@@ -304,7 +304,7 @@ static int copy_leaf(struct copy *c, const struct entry *e)
     note_copied(c, e);
     while (omap_get(c->copying, link_key(e), &first)) mounted__tasks_finish_one(c->tasks);
     if (c->survivors && e->st.st_nlink > 1 && mounted__link_again(c->survivors, &e->st, e->to_dir, e->to)) {
-        c->job->progress.entries++;
+        c->cmd->progress.entries++;
         return 0;
     }
     struct task *t = task_new(c, e, (struct mounted__task){.work = write_leaf, .finish = finish_leaf});
@@ -334,7 +334,7 @@ static int keep(struct copy *c, const struct entry *e, const struct stat *found)
     bool takes_links = equal && found->st_ino != fs_untagged(e->st.st_ino) && e->st.st_nlink > 1;
     if (takes_links && (S_ISREG(e->st.st_mode) ? has_contents(e) : c->resuming)) remember_link(c, e);
     if (equal && c->resuming) note_copied(c, e);
-    c->job->copy.kept += !equal;
+    c->cmd->copy.kept += !equal;
     return 0;
 }
 
@@ -370,34 +370,34 @@ static int visit_children(struct copy *c, const struct entry *e, struct listing 
 static bool is_draft(const struct entry *e) { return e->draft_end == strlen(e->path); }
 
 /* The failures that follow from the loss of a draft would hide their cause. */
-static int fail_as_loser(struct backup_job *job, const char *path)
+static int fail_as_loser(struct backup_cmd *cmd, const char *path)
 {
-    if (job->err == -ENOENT || job->err == -ESTALE) job->err = 0;
-    return backup_fail(job, -EEXIST, DRAFT_LOST, path);
+    if (cmd->err == -ENOENT || cmd->err == -ESTALE) cmd->err = 0;
+    return backup_fail(cmd, -EEXIST, DRAFT_LOST, path);
 }
 
 /* No run continues a draft, so a failure removes it. */
 static void finish_draft(struct task *t, struct timespec atime)
 {
-    struct backup_job *job = t->copy->job;
+    struct backup_cmd *cmd = t->copy->cmd;
     const struct entry *e = &t->entry;
-    if (!t->err && !job->err) t->err = mounted__draft_publish(e->to_dir, e->to, t->to);
-    if (!t->err && !job->err) {
-        job->changed = true;
+    if (!t->err && !cmd->err) t->err = mounted__draft_publish(e->to_dir, e->to, t->to);
+    if (!t->err && !cmd->err) {
+        cmd->changed = true;
         futimens(t->to, (struct timespec[]){atime, {.tv_nsec = UTIME_OMIT}});
         return;
     }
-    if (t->err == -EEXIST || !mounted__draft_is_held(e->to_dir, e->to, t->to)) fail_as_loser(job, e->path);
+    if (t->err == -EEXIST || !mounted__draft_is_held(e->to_dir, e->to, t->to)) fail_as_loser(cmd, e->path);
     SCOPED_TEXT path = path_in_draft(e);
-    if (mounted__draft_abandon(e->to_dir, e->to, t->to)) backup__warn(job, DRAFT_ADVICE, path);
+    if (mounted__draft_abandon(e->to_dir, e->to, t->to)) backup__warn(cmd, DRAFT_ADVICE, path);
 }
 
-/* After a failure of the job, some of the entries may be missing. */
+/* After a failure of the command, some of the entries may be missing. */
 static void finish_directory(struct mounted__task *base)
 {
     struct task *t = container_of(base, struct task, base);
     struct copy *c = t->copy;
-    const bool is_top = t->to == c->top, failed = t->err || c->job->err;
+    const bool is_top = t->to == c->top, failed = t->err || c->cmd->err;
     if (!failed && is_top && fgetxattr(t->to, FS_USER_MARK, NULL, 0) >= 0) fremovexattr(t->to, FS_USER_MARK);
     const struct timespec atime = t->entry.st.st_atim;
     if (is_draft(&t->entry)) t->entry.st.st_atim = (struct timespec){.tv_nsec = DRAFT_ATIME};
@@ -448,7 +448,7 @@ static int copy_directory(struct copy *c, struct entry *e, bool exists)
     if (!err && !exists) err = result_of(mkdirat(e->to_dir, name, FS_DRAFT_MODE));
     const int to = err ? -1 : openat(e->to_dir, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     if (!err) err = result_of(to);
-    if (from.fd >= 0 && is_draft(e) && (err == -EEXIST || err == -ENOENT)) fail_as_loser(c->job, e->path);
+    if (from.fd >= 0 && is_draft(e) && (err == -EEXIST || err == -ENOENT)) fail_as_loser(c->cmd, e->path);
     if (err)
         listing_close(&from);
     else
@@ -462,8 +462,8 @@ static int copy_directory(struct copy *c, struct entry *e, bool exists)
 static void warn_if_omitted(struct copy *c, const struct entry *e, bool is_empty)
 {
     if (!mounted__is_omitted(e->from_dir, e->from, &e->st)) return;
-    c->job->omitted++;
-    backup__warn(c->job, PATH_FORMAT " %s, because this snapshot leaves out the volume", e->path,
+    c->cmd->omitted++;
+    backup__warn(c->cmd, PATH_FORMAT " %s, because this snapshot leaves out the volume", e->path,
                  is_empty ? "is empty" : "stays as it is");
 }
 
@@ -491,23 +491,23 @@ static int copy_entry(struct copy *c, struct entry *e)
 static int fail_at(struct copy *c, const char *path, int err)
 {
     if (err == -EEXIST)
-        return backup_fail(c->job, err,
+        return backup_fail(c->cmd, err,
                            PATH_FORMAT " exists, and undelete never overwrites; name another path with --to", path);
-    return backup_fail(c->job, err, "cannot restore " PATH_FORMAT ": %s", path,
+    return backup_fail(c->cmd, err, "cannot restore " PATH_FORMAT ": %s", path,
                        err == -ESTALE ? "it or its snapshot has just been deleted" : strerror(-err));
 }
 
-/* Reports the result of one object. Returns job->err. */
+/* Reports the result of one object. Returns cmd->err. */
 static int judge(struct copy *c, const struct entry *e, int err)
 {
-    if (!err || c->job->err) return c->job->err;
+    if (!err || c->cmd->err) return c->cmd->err;
     bool is_lost = err == -EIO && S_ISREG(e->st.st_mode) &&
                    mounted__is_unreadable(e->from_dir, e->from, &(struct backup_check){0});
     if (err == -EEXIST && !e->route) return 0; /* Below the target, a program has just created it. */
     if (err != -EACCES && err != -EPERM && !is_lost) return fail_at(c, e->path, err);
-    backup__warn(c->job, "cannot restore " PATH_FORMAT ": %s", e->path, strerror(-err));
-    c->job->copy.denied += !is_lost;
-    c->job->damaged += is_lost;
+    backup__warn(c->cmd, "cannot restore " PATH_FORMAT ": %s", e->path, strerror(-err));
+    c->cmd->copy.denied += !is_lost;
+    c->cmd->damaged += is_lost;
     return 0;
 }
 
@@ -567,12 +567,12 @@ static void visit_first(struct copy *c, const char *from, const char *to, const 
     }
 }
 
-int mounted_undelete(struct backup_job *job, const struct mounted_versions *all, const struct mounted_version *version,
+int mounted_undelete(struct backup_cmd *cmd, const struct mounted_versions *all, const struct mounted_version *version,
                      const char *target)
 {
     struct copy c = {.snapshot = version->snapshot,
-                     .job = job,
-                     .merge.job = job,
+                     .cmd = cmd,
+                     .merge.cmd = cmd,
                      .links = omap_new(),
                      .copying = omap_new(),
                      .tasks = mounted__tasks_new(),
@@ -588,11 +588,11 @@ int mounted_undelete(struct backup_job *job, const struct mounted_versions *all,
     to[strlen(to) - route] = '\0';
     visit_first(&c, from, to, target + strlen(to), in_place);
     umask(mask);
-    backup__mention_narrowed(job, c.narrowed);
+    backup__mention_narrowed(cmd, c.narrowed);
     backup__merge_finish(&c.merge);
     mounted__links_free(c.survivors);
     omap_free(c.links);
     omap_free(c.copying);
     mounted__tasks_free(c.tasks);
-    return job->err;
+    return cmd->err;
 }

@@ -19,7 +19,7 @@ struct ancestor {
 };
 
 struct planner {
-    struct backup_job *job;
+    struct backup_cmd *cmd;
     struct backup__plan *plan;
     struct buf *top;
     uint64_t tags[2];
@@ -85,7 +85,7 @@ static bool same_contents(struct planner *p, const struct backup__member *wanted
     if (!S_ISREG(a->mode)) return a->rdev == b->rdev && slice_eq(buf_slice(&wanted->link), buf_slice(&present->link));
     if (is_marked(p, b)) return false;
     if (a->ino == b->ino && a->version == b->version) return true;
-    return a->mtime == b->mtime && backup__same_contents(p->job, wanted, present, p->tags);
+    return a->mtime == b->mtime && backup__same_contents(p->cmd, wanted, present, p->tags);
 }
 
 /* Names share an inode afterwards exactly if they did in the snapshot. */
@@ -177,7 +177,7 @@ static bool plan_path(struct planner *p, const struct backup__member *wanted, co
         count_turnover(p->plan->owners, wanted, true);
         p->plan->needed.bytes += wanted->attr.blocks * BLOCK_BYTES;
         p->plan->needed.files++;
-        backup__note_copied(p->job, &wanted->attr, slice_of(wanted->path.p, wanted->picked));
+        backup__note_copied(p->cmd, &wanted->attr, slice_of(wanted->path.p, wanted->picked));
     }
     return true;
 }
@@ -224,12 +224,12 @@ static void visit(void *ctx, struct backup__pair *pair)
     put_bytes(&p->path, buf_slice(&present->path));
 }
 
-static struct omap *find_marked(struct backup_job *job, struct slice path)
+static struct omap *find_marked(struct backup_cmd *cmd, struct slice path)
 {
     struct omap *inos = omap_new();
     struct kv_kept_file file;
     SCOPED_BUF list = {0};
-    backup__list_kept_pages(job, path, &list);
+    backup__list_kept_pages(cmd, path, &list);
     for (struct reader in = reader_of(buf_slice(&list)); kv_kept_file_next(&in, &file);)
         omap_put(inos, slice_of(&file.ino, sizeof file.ino), slice_str(""));
     return inos;
@@ -246,29 +246,29 @@ static bool take_change(void *ctx, struct fs_path_change *change)
 static void select_changes(struct planner *p, struct backup__tree trees[2])
 {
     static const struct backup__selector selector = {.whole_links = true, .wants = take_change};
-    if (!omap_count(p->marked)) backup__select_changes(p->job, trees, p->top, &selector, &p->plan->picks);
+    if (!omap_count(p->marked)) backup__select_changes(p->cmd, trees, p->top, &selector, &p->plan->picks);
     trees[1].farthest = PICK_PARENT; /* for the numbers and flags of the directories that get changes */
 }
 
-int backup__plan_make(struct backup__plan *plan, struct backup_job *job, const struct fs_snapshot *present,
+int backup__plan_make(struct backup__plan *plan, struct backup_cmd *cmd, const struct fs_snapshot *present,
                       struct buf *path, bool whole, backup_diff_fn *report, void *ctx)
 {
     struct backup__tree trees[2];
-    struct planner p = {.job = job, .plan = plan, .top = path, .report = report, .ctx = ctx, .kept = omap_new()};
+    struct planner p = {.cmd = cmd, .plan = plan, .top = path, .report = report, .ctx = ctx, .kept = omap_new()};
     *plan = (struct backup__plan){.owners = omap_new(), .links = omap_new()};
-    p.marked = find_marked(job, buf_slice(path));
-    p.tags[0] = fs_snapshot_tag(job->snapshot->id);
+    p.marked = find_marked(cmd, buf_slice(path));
+    p.tags[0] = fs_snapshot_tag(cmd->snapshot->id);
     p.tags[1] = present ? fs_snapshot_tag(present->id) : 0;
-    trees[0] = backup__tree_followed(job, job->snapshot);
-    int err = backup__tree_open(job, present, &trees[1]);
+    trees[0] = backup__tree_followed(cmd, cmd->snapshot);
+    int err = backup__tree_open(cmd, present, &trees[1]);
     trees[1].optional = true;
     if (!err && !whole) select_changes(&p, trees);
     plan->tree = trees[0];
     if (err)
-        backup__read_failed(job, err, path);
+        backup__read_failed(cmd, err, path);
     else
-        backup__scan_both(job, trees, SPARES_NEWER, path, visit, &p);
-    if (p.remedy) backup_fail(job, -EPERM, PATH_FORMAT " %s", backup__text(&p.obstacle), p.remedy);
+        backup__scan_both(cmd, trees, SPARES_NEWER, path, visit, &p);
+    if (p.remedy) backup_fail(cmd, -EPERM, PATH_FORMAT " %s", backup__text(&p.obstacle), p.remedy);
     plan->steps = (struct backup__step *)p.steps.p;
     plan->count = p.steps.n / sizeof *plan->steps;
     omap_free(p.kept);
@@ -276,7 +276,7 @@ int backup__plan_make(struct backup__plan *plan, struct backup_job *job, const s
     buf_free(&p.stack);
     buf_free(&p.path);
     buf_free(&p.obstacle);
-    return job->err;
+    return cmd->err;
 }
 
 void backup__plan_free(struct backup__plan *plan)

@@ -44,10 +44,10 @@ struct backup__plan {
     struct omap *links; /* from an inode of the snapshot that has hard links to the current inode that is kept */
 };
 
-/* Compares a path in job->snapshot with that in `present`, or in the current tree if that is NULL.
+/* Compares a path in cmd->snapshot with that in `present`, or in the current tree if that is NULL.
  * With `whole`, it does not use the history. `report` may be NULL. Fails if a volume or a protected inode is in the
  * way. The caller frees the plan in any case. */
-int backup__plan_make(struct backup__plan *plan, struct backup_job *job, const struct fs_snapshot *present,
+int backup__plan_make(struct backup__plan *plan, struct backup_cmd *cmd, const struct fs_snapshot *present,
                       struct buf *path, bool whole, backup_diff_fn *report, void *ctx);
 void backup__plan_free(struct backup__plan *plan);
 

@@ -32,7 +32,7 @@ struct queue {
 };
 
 struct search {
-    struct backup_job *job;
+    struct backup_cmd *cmd;
     struct buf from;
     uint64_t tag;
     uint64_t parent; /* of the top, in the snapshot */
@@ -74,9 +74,9 @@ static struct slice name_of(const struct object *object)
 
 static bool is_top(const struct object *object) { return !object->above || !object->above->is_copied; }
 
-static void read_acl(struct backup_job *job, const struct fs_attr *attr, struct buf *out)
+static void read_acl(struct backup_cmd *cmd, const struct fs_attr *attr, struct buf *out)
 {
-    if (attr->has_xattr) backup__get_xattr(job, attr->ino, FS_XATTR_ACL_ACCESS, out);
+    if (attr->has_xattr) backup__get_xattr(cmd, attr->ino, FS_XATTR_ACL_ACCESS, out);
 }
 
 /* ---- users who may exist ---- */
@@ -139,7 +139,7 @@ static unsigned imagine(const struct object *object, uint64_t id, struct slice k
 
 static bool is_stranger(const struct search *s, uint64_t id)
 {
-    return id != fs_user(0) && id != fs_user(s->job->copy.caller);
+    return id != fs_user(0) && id != fs_user(s->cmd->copy.caller);
 }
 
 /* ---- queries ---- */
@@ -150,9 +150,9 @@ static void finish_question(struct search *s, struct query *q)
     const int err = kv_request_finish(&q->request);
     SCOPED_BUF path = backup__joined(buf_slice(&s->from), buf_slice(&q->object->path));
     if (err < 0)
-        backup_fail(s->job, err, "cannot check the permissions of '/%.400s': %s", backup__text(&path), err_text(err));
+        backup_fail(s->cmd, err, "cannot check the permissions of '/%.400s': %s", backup__text(&path), err_text(err));
     else if (q->request.reply.off)
-        backup_fail(s->job, -EPERM,
+        backup_fail(s->cmd, -EPERM,
                     "'/%.400s' has been closed to some users since the snapshot, and the copy would open it to them "
                     "again, so nothing has been copied. Make the copy in a directory from `mkdir -m 700`",
                     backup__text(&path));
@@ -183,27 +183,27 @@ static bool ask_questions(struct search *s, struct object *object, const struct 
     add_accounts_of(&known, object);
     put_bytes(&all, buf_slice(&known));
     put_u64(&all, fs_user(FS_ANY_USER));
-    if (present) read_acl(s->job, present, &acl);
+    if (present) read_acl(s->cmd, present, &acl);
     add_named(&all, buf_slice(&acl));
-    for (struct reader in = reader_of(buf_slice(&all)); reader_left(&in) && !s->job->err;) {
+    for (struct reader in = reader_of(buf_slice(&all)); reader_left(&in) && !s->cmd->err;) {
         const uint64_t id = get_u64(&in);
         const unsigned rights = is_stranger(s, id) ? imagine(object, id, buf_slice(&known), &accounts) : 0;
         if (!rights) continue;
         is_open = true;
         struct query *q = next_slot(&s->questions);
         finish_question(s, q);
-        if (s->job->err) break;
+        if (s->cmd->err) break;
         q->object = hold(object);
         list_entries(s, object, &q->entries);
         buf_clear(&q->accounts);
         put_bytes(&q->accounts, buf_slice(&accounts));
-        kv_request_start(&q->request, backup__waiter(s->job),
-                      &(struct kv_op){.code = KV_WITHDRAWN,
-                                      .ino = object->attr.ino | s->tag,
-                                      .ino2 = FS_ROOT_INO,
-                                      .mode = rights,
-                                      .name = buf_slice(&q->entries),
-                                      .data = buf_slice(&q->accounts)});
+        kv_request_start(&q->request, backup__waiter(s->cmd),
+                         &(struct kv_op){.code = KV_WITHDRAWN,
+                                         .ino = object->attr.ino | s->tag,
+                                         .ino2 = FS_ROOT_INO,
+                                         .mode = rights,
+                                         .name = buf_slice(&q->entries),
+                                         .data = buf_slice(&q->accounts)});
     }
     return is_open;
 }
@@ -223,10 +223,10 @@ static void examine(struct search *s, struct object *object)
 {
     struct query *q = next_slot(&s->lookups);
     finish_lookup(s, q);
-    if (s->job->err) return;
+    if (s->cmd->err) return;
     q->object = hold(object);
-    kv_request_start(&q->request, backup__waiter(s->job),
-                  &(struct kv_op){.code = KV_LOOKUP, .ino = object->above->attr.ino, .name = name_of(object)});
+    kv_request_start(&q->request, backup__waiter(s->cmd),
+                     &(struct kv_op){.code = KV_LOOKUP, .ino = object->above->attr.ino, .name = name_of(object)});
 }
 
 static void drain(struct search *s, struct queue *queue, void (*finish)(struct search *s, struct query *q))
@@ -243,14 +243,14 @@ static void drain(struct search *s, struct queue *queue, void (*finish)(struct s
 /* ---- the walk ---- */
 
 /* Returns the innermost directory that exists at or above the target. */
-static struct object *enter_target(struct backup_job *job, struct slice key)
+static struct object *enter_target(struct backup_cmd *cmd, struct slice key)
 {
     struct object *dir = NULL;
     struct kv_reply reply;
     struct kv_op op = {.code = KV_GETATTR, .ino = FS_ROOT_INO};
-    while (backup__call(job, &op, &reply) == 0 && S_ISDIR(reply.attr.mode)) {
+    while (backup__call(cmd, &op, &reply) == 0 && S_ISDIR(reply.attr.mode)) {
         dir = object_new(dir, &reply.attr);
-        read_acl(job, &dir->attr, &dir->acl);
+        read_acl(cmd, &dir->attr, &dir->acl);
         if (!key.n) break;
         op = (struct kv_op){.code = KV_LOOKUP, .ino = dir->attr.ino, .name = kv_path_next(&key)};
     }
@@ -263,7 +263,7 @@ static uint64_t find_parent(struct search *s)
     struct slice above = buf_slice(&s->from);
     kv_path_last(&above);
     SCOPED_BUF path = backup__joined(above, slice_str(""));
-    backup_find(s->job, s->job->snapshot, backup__text(&path), &attr, NULL);
+    backup_find(s->cmd, s->cmd->snapshot, backup__text(&path), &attr, NULL);
     return attr.ino;
 }
 
@@ -287,11 +287,11 @@ static struct object *enter_member(struct object *at, const struct backup__membe
 static void walk(struct search *s, struct slice target)
 {
     struct backup__scan scan;
-    struct object *at = enter_target(s->job, target);
+    struct object *at = enter_target(s->cmd, target);
     struct fs_attr present;
     s->parent = find_parent(s);
-    backup_find(s->job, NULL, backup__text(&s->from), &present, NULL);
-    backup__scan_open(&scan, s->job, backup__tree_followed(s->job, s->job->snapshot), &s->from);
+    backup_find(s->cmd, NULL, backup__text(&s->from), &present, NULL);
+    backup__scan_open(&scan, s->cmd, backup__tree_followed(s->cmd, s->cmd->snapshot), &s->from);
     while (backup__scan_next(&scan)) {
         at = enter_member(at, &scan.member);
         if (S_ISLNK(at->attr.mode)) continue;
@@ -304,18 +304,18 @@ static void walk(struct search *s, struct slice target)
     release(at);
 }
 
-int backup__check_reopened(struct backup_job *job, const char *from, const char *to)
+int backup__check_reopened(struct backup_cmd *cmd, const char *from, const char *to)
 {
     SCOPED_BUF target = {0};
     struct search *s = xcalloc(1, sizeof *s);
-    s->job = job;
-    s->tag = fs_snapshot_tag(job->snapshot->id);
-    if (!backup__path_argument(job, from, &s->from) && !backup__path_argument(job, to, &target) &&
+    s->cmd = cmd;
+    s->tag = fs_snapshot_tag(cmd->snapshot->id);
+    if (!backup__path_argument(cmd, from, &s->from) && !backup__path_argument(cmd, to, &target) &&
         !slice_eq(buf_slice(&s->from), buf_slice(&target)))
         walk(s, buf_slice(&target));
     drain(s, &s->lookups, finish_lookup);
     drain(s, &s->questions, finish_question);
     buf_free(&s->from);
     free(s);
-    return job->err;
+    return cmd->err;
 }

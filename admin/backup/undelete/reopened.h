@@ -7,10 +7,10 @@
 #ifndef QFS_BACKUP_REOPENED_H
 #define QFS_BACKUP_REOPENED_H
 
-#include "admin/backup/job.h"
+#include "admin/backup/cmd.h"
 
-/* Makes the job fail if a copy between these paths would reopen something of job->snapshot. It changes nothing, and
- * returns job->err. */
-int backup__check_reopened(struct backup_job *job, const char *from, const char *to);
+/* Makes the command fail if a copy between these paths would reopen something of cmd->snapshot. It changes nothing, and
+ * returns cmd->err. */
+int backup__check_reopened(struct backup_cmd *cmd, const char *from, const char *to);
 
 #endif

@@ -22,7 +22,7 @@ static bool has_space_for_both(struct replacement *r, uint64_t dir)
 {
     struct kv_statfs space = {0};
     const struct fs_amount *needed = &r->plan->needed;
-    return !backup__statfs(r->copier.job, dir, &space) &&
+    return !backup__statfs(r->copier.cmd, dir, &space) &&
            (!space.limit.bytes || space.used.bytes + needed->bytes <= space.limit.bytes) &&
            (!space.limit.files || space.used.files + needed->files <= space.limit.files);
 }
@@ -41,7 +41,7 @@ static struct omap *find_cramped_owners(struct replacement *r)
     SCOPED_BUF entries = {0};
     struct kv_quota entry;
     bool fits = true;
-    backup__quotas_list(r->copier.job, &entries);
+    backup__quotas_list(r->copier.cmd, &entries);
     for (struct reader in = reader_of(buf_slice(&entries)); kv_quota_next(&in, &entry);) {
         struct backup__turnover sum;
         struct slice id = slice_of(&entry.account.id, sizeof entry.account.id), stored;
@@ -87,7 +87,7 @@ static bool goes_first(const struct replacement *r, const struct backup__step *s
 
 static void remove_files_with_kept_pages(struct replacement *r, uint64_t top_parent)
 {
-    for (size_t i = 0; i < r->plan->count && !r->copier.job->err; i++) {
+    for (size_t i = 0; i < r->plan->count && !r->copier.cmd->err; i++) {
         struct backup__step *step = &r->plan->steps[i];
         if (!goes_first(r, step)) continue;
         check(step->action == ACTION_REMOVE || step->action == ACTION_REPLACE);
@@ -103,13 +103,13 @@ static void remove_surplus(struct replacement *r, uint64_t top_parent)
     bool has_space = false, has_quotas = false;
     struct omap *cramped = find_cramped_owners(r);
     remove_files_with_kept_pages(r, top_parent);
-    for (size_t i = r->plan->count; i-- > 0 && !r->copier.job->err;) {
+    for (size_t i = r->plan->count; i-- > 0 && !r->copier.cmd->err;) {
         struct backup__step *step = &r->plan->steps[i];
         uint64_t parent = step->parent ? step->parent : top_parent;
         if (goes_first(r, step)) continue;
         if (step->action == ACTION_REPLACE && parent != checked && !r->plan->lacks_space) {
             has_space = has_space_for_both(r, checked = parent);
-            has_quotas = omap_count(cramped) && backup__quotas_apply(r->copier.job, parent);
+            has_quotas = omap_count(cramped) && backup__quotas_apply(r->copier.cmd, parent);
         }
         bool holds_both = has_space && !(has_quotas && has_owner_in(cramped, step));
         if (step->action != ACTION_REMOVE && (step->action != ACTION_REPLACE || holds_both)) continue;
@@ -150,7 +150,7 @@ static void enter_directory(struct replacement *r, const struct backup__member *
     struct fs_attr dir = member->attr; /* An ancestor is the same in both trees. */
     int err = member->role == PICK_ANCESTOR && member->path.n ? 0 : backup__copier_look_up(c, name, &dir);
     if (!err && !S_ISDIR(dir.mode)) err = -ENOTDIR;
-    if (err) return (void)backup__restore_failed(c->job, err, backup__text(&c->shown));
+    if (err) return (void)backup__restore_failed(c->cmd, err, backup__text(&c->shown));
     backup__copier_enter(c, member, &dir);
     bool is_stale = dir.mtime != member->attr.mtime || (member->path.n == 0 && r->plan->count);
     backup__copier_current(c)->sets_mtime |= is_stale && !(dir.flags & FS_FLAGS_PROTECTING);
@@ -192,61 +192,61 @@ static void replace_object(struct backup__copier *c, struct backup__member *memb
     }
 }
 
-static void check_parent(struct backup_job *job, const char *path)
+static void check_parent(struct backup_cmd *cmd, const char *path)
 {
     struct backup__copier copier;
-    if (backup__copier_open(&copier, job, path, path) == 0) backup__merge_may_fill(&copier.merge, path);
+    if (backup__copier_open(&copier, cmd, path, path) == 0) backup__merge_may_fill(&copier.merge, path);
     backup__copier_close(&copier);
 }
 
-int backup_replace_check(struct backup_job *job, const char *path, backup_diff_fn *report, void *ctx)
+int backup_replace_check(struct backup_cmd *cmd, const char *path, backup_diff_fn *report, void *ctx)
 {
     struct backup__plan plan = {0};
     SCOPED_BUF key = {0};
-    job->action = "restore";
-    if (backup__path_argument(job, path, &key) == 0 && backup__volumes_exclude(job, buf_slice(&key)))
-        backup_fail(job, -EPERM,
+    cmd->action = "restore";
+    if (backup__path_argument(cmd, path, &key) == 0 && backup__volumes_exclude(cmd, buf_slice(&key)))
+        backup_fail(cmd, -EPERM,
                     PATH_FORMAT " is in a volume that snapshots leave out, so its present state cannot be saved; "
                                 "restore it under another path with --to",
                     path);
-    if (!job->err) backup__plan_make(&plan, job, NULL, &key, false, report, ctx);
-    if (!job->err && creates_top(&plan)) check_parent(job, path);
-    if (!job->err)
-        backup__copy_check_revivals(job, plan.tree, buf_slice(&key), creates_top(&plan), buf_slice(&plan.revived));
-    job->progress.entries = plan.changes;
+    if (!cmd->err) backup__plan_make(&plan, cmd, NULL, &key, false, report, ctx);
+    if (!cmd->err && creates_top(&plan)) check_parent(cmd, path);
+    if (!cmd->err)
+        backup__copy_check_revivals(cmd, plan.tree, buf_slice(&key), creates_top(&plan), buf_slice(&plan.revived));
+    cmd->progress.entries = plan.changes;
     backup__plan_free(&plan);
-    return job->err;
+    return cmd->err;
 }
 
-static void list_present_files(struct backup_job *job, struct buf *key, struct buf *files)
+static void list_present_files(struct backup_cmd *cmd, struct buf *key, struct buf *files)
 {
     struct backup__tree tree;
     struct backup__scan scan;
-    const int err = backup__tree_open(job, NULL, &tree);
-    if (err) return (void)backup__read_failed(job, err, key);
-    backup__scan_open(&scan, job, tree, key);
+    const int err = backup__tree_open(cmd, NULL, &tree);
+    if (err) return (void)backup__read_failed(cmd, err, key);
+    backup__scan_open(&scan, cmd, tree, key);
     while (backup__scan_next(&scan))
         if (S_ISREG(scan.member.attr.mode)) put_u64(files, scan.member.attr.ino);
     backup__scan_close(&scan);
 }
 
-int backup_replace_files(struct backup_job *job, const char *path, struct buf *files)
+int backup_replace_files(struct backup_cmd *cmd, const char *path, struct buf *files)
 {
     struct backup__plan plan = {0};
     SCOPED_BUF key = {0};
-    if (backup__path_argument(job, path, &key) == 0 && !job->snapshot) list_present_files(job, &key, files);
-    if (!job->err && job->snapshot) backup__plan_make(&plan, job, NULL, &key, true, NULL, NULL);
+    if (backup__path_argument(cmd, path, &key) == 0 && !cmd->snapshot) list_present_files(cmd, &key, files);
+    if (!cmd->err && cmd->snapshot) backup__plan_make(&plan, cmd, NULL, &key, true, NULL, NULL);
     put_bytes(files, buf_slice(&plan.files));
     backup__plan_free(&plan);
-    return job->err;
+    return cmd->err;
 }
 
-static int replace_once(struct backup_job *job, const char *path, bool lacks_space)
+static int replace_once(struct backup_cmd *cmd, const char *path, bool lacks_space)
 {
     struct backup__plan plan = {0};
     struct replacement r = {.plan = &plan};
-    if (backup__copier_open(&r.copier, job, path, path) == 0 &&
-        backup__plan_make(&plan, job, job->since, &r.copier.to, false, NULL, NULL) == 0) {
+    if (backup__copier_open(&r.copier, cmd, path, path) == 0 &&
+        backup__plan_make(&plan, cmd, cmd->since, &r.copier.to, false, NULL, NULL) == 0) {
         omap_free(r.copier.copies);
         r.copier.copies = plan.links;
         plan.links = NULL;
@@ -256,38 +256,38 @@ static int replace_once(struct backup_job *job, const char *path, bool lacks_spa
         backup__copier_run(&r.copier, replace_object);
     }
     backup__copier_close(&r.copier);
-    job->progress.entries = plan.changes;
+    cmd->progress.entries = plan.changes;
     backup__plan_free(&plan);
-    return job->err;
+    return cmd->err;
 }
 
 /* A plan pins the present tree, which keeps the removed files until the next plan replaces that pin. */
-int backup_replace(struct backup_job *job, const char *path)
+int backup_replace(struct backup_cmd *cmd, const char *path)
 {
-    replace_once(job, path, false);
-    const uint64_t changes = job->progress.entries;
-    for (unsigned waits = 0; job->err == -ENOSPC && !job->since && waits < SPACE_WAITS; waits++) {
-        job->err = 0;
-        if (waits > 1) backup__run_for(job, SPACE_WAIT_MS * NS_PER_MS);
-        if (!job->err) replace_once(job, path, true);
+    replace_once(cmd, path, false);
+    const uint64_t changes = cmd->progress.entries;
+    for (unsigned waits = 0; cmd->err == -ENOSPC && !cmd->since && waits < SPACE_WAITS; waits++) {
+        cmd->err = 0;
+        if (waits > 1) backup__run_for(cmd, SPACE_WAIT_MS * NS_PER_MS);
+        if (!cmd->err) replace_once(cmd, path, true);
     }
-    job->progress.entries = changes;
-    return job->err;
+    cmd->progress.entries = changes;
+    return cmd->err;
 }
 
-bool backup_replace_withdraw(struct backup_job *job, const char *path)
+bool backup_replace_withdraw(struct backup_cmd *cmd, const char *path)
 {
     struct fs_attr before, now;
     struct backup__plan plan = {0};
     SCOPED_BUF key = {0};
-    int was_absent = backup_find(job, job->since, path, &before, NULL),
-        is_absent = backup_find(job, NULL, path, &now, NULL);
+    int was_absent = backup_find(cmd, cmd->since, path, &before, NULL),
+        is_absent = backup_find(cmd, NULL, path, &now, NULL);
     if (was_absent || is_absent) return was_absent == -ENOENT && is_absent == -ENOENT;
-    job->snapshot = job->since;
-    bool is_unchanged = !backup__path_argument(job, path, &key) &&
-                        !backup__plan_make(&plan, job, NULL, &key, false, NULL, NULL) && !plan.changes;
-    if (is_unchanged && backup_unfinished(job, NULL, &now) && !backup_unfinished(job, job->since, &before))
-        backup__call(job, &(struct kv_op){.code = KV_REMOVEXATTR, .ino = now.ino, .name = slice_str(UNFINISHED_XATTR)},
+    cmd->snapshot = cmd->since;
+    bool is_unchanged = !backup__path_argument(cmd, path, &key) &&
+                        !backup__plan_make(&plan, cmd, NULL, &key, false, NULL, NULL) && !plan.changes;
+    if (is_unchanged && backup_unfinished(cmd, NULL, &now) && !backup_unfinished(cmd, cmd->since, &before))
+        backup__call(cmd, &(struct kv_op){.code = KV_REMOVEXATTR, .ino = now.ino, .name = slice_str(UNFINISHED_XATTR)},
                      NULL);
     backup__plan_free(&plan);
     return is_unchanged;

@@ -2,7 +2,7 @@
 #ifndef QFS_STANDBY_CALL_H
 #define QFS_STANDBY_CALL_H
 
-#include "admin/standby/transfer/standby.h"
+#include "admin/standby/transfer/transfer.h"
 
 /* Both return `err`. The first failure of a function sets link->error. */
 __attribute__((format(printf, 3, 4))) int standby__fail(struct standby_link *link, int err, const char *format, ...);

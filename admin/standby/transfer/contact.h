@@ -1,4 +1,4 @@
-/* contact.h - keeps each cluster's record of the link up to date. standby.h declares the public functions. */
+/* contact.h - keeps each cluster's record of the link up to date. transfer.h declares the public functions. */
 #ifndef QFS_STANDBY_CONTACT_H
 #define QFS_STANDBY_CONTACT_H
 

@@ -2,7 +2,7 @@
 #ifndef QFS_STANDBY_QUOTAS_H
 #define QFS_STANDBY_QUOTAS_H
 
-#include "admin/standby/transfer/standby.h"
+#include "admin/standby/transfer/transfer.h"
 
 /* Makes the standby's settings equal to the source's current ones. Call it after the files have arrived,
  * because a volume's settings need the volume. */

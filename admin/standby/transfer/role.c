@@ -1,5 +1,5 @@
-/* role.c - reads and changes the role of one cluster. See standby.h. */
-#include "admin/standby/transfer/standby.h"
+/* role.c - reads and changes the role of one cluster. See transfer.h. */
+#include "admin/standby/transfer/transfer.h"
 
 int standby_site_status(struct standby_site *site, struct kv_site_status *out, struct buf *standbys)
 {

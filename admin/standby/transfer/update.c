@@ -1,4 +1,4 @@
-/* update.c - carries out one transfer. See standby.h. */
+/* update.c - carries out one transfer. See transfer.h. */
 #include <inttypes.h>
 
 #include "kv/proto/compression.h"

@@ -1,4 +1,4 @@
-/* verify.c - compares the latest copy with its origin. See standby.h. */
+/* verify.c - compares the latest copy with its origin. See transfer.h. */
 #include "admin/standby/transfer/compare.h"
 #include "admin/standby/transfer/pipeline.h"
 

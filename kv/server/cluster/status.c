@@ -29,7 +29,7 @@
 #include "raft/reread.h"
 #include "base/address.h"
 #include "base/format.h"
-#include "kv/server/standbys/standby.h"
+#include "kv/server/standbys/standby_node.h"
 
 #include <inttypes.h>
 #include <stdio.h>

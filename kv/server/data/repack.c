@@ -11,7 +11,7 @@
 #include "kv/store/space/copies.h"
 
 enum {
-    STEP_JOBS = 128,
+    STEP_ITEMS = 128,
     STEP_WORK = 2048, /* files and extents */
     SAMPLE_BYTES = 64 * KIB,
     LEAST_GAIN = 16, /* A span must shrink by this fraction. */
@@ -19,7 +19,7 @@ enum {
 };
 
 /* The rewrite of one span. */
-struct job {
+struct item {
     struct kv__rewrite rewrite;
     struct step *step;
     struct fs_span span;
@@ -34,10 +34,10 @@ struct step {
     int err;
     bool is_dry;
     uint64_t term;
-    uint64_t allowance;     /* what is left of it */
-    uint32_t njobs, awaits; /* `awaits` counts the unfinished jobs, and 1 while more may be added. */
+    uint64_t allowance;      /* what is left of it */
+    uint32_t nitems, awaits; /* `awaits` counts the unfinished items, and 1 while more may be added. */
     struct kv_repack_result result;
-    struct job jobs[STEP_JOBS];
+    struct item items[STEP_ITEMS];
 };
 
 static bool still_leads(const struct step *step)
@@ -100,17 +100,17 @@ static enum kv_repack_obstacle obstacle_to(struct step *step, const struct fs_sp
     return (step->is_dry ? leaves_space : fits_now)(s, stored) ? KV_REPACK_FREE : KV_REPACK_SPACE;
 }
 
-/* ---- jobs ---- */
+/* ---- items ---- */
 
-/* Returns whether the job has to wait for the log. */
-static bool propose(struct job *job, const struct kv_op *op)
+/* Returns whether the item has to wait for the log. */
+static bool propose(struct item *item, const struct kv_op *op)
 {
-    struct step *step = job->step;
-    const struct fs_span *span = &job->span;
+    struct step *step = item->step;
+    const struct fs_span *span = &item->span;
     uint64_t stored = (uint64_t)span->run.len * op->data.n / kv_op_plain_bytes(op);
-    if (job->rewrite.packs && !span->run.excess && stored + span->stored / LEAST_GAIN >= span->stored) return false;
+    if (item->rewrite.packs && !span->run.excess && stored + span->stored / LEAST_GAIN >= span->stored) return false;
     if (!step->result.obstacle) step->result.obstacle = obstacle_to(step, span, stored);
-    if (step->is_dry || !step->result.obstacle) job->stored = stored;
+    if (step->is_dry || !step->result.obstacle) item->stored = stored;
     if (step->is_dry || step->result.obstacle) return false;
     step->allowance -= needed_bytes(span, stored);
     kv__propose_tagged(step->query->server, op, step->query->order);
@@ -119,8 +119,8 @@ static bool propose(struct job *job, const struct kv_op *op)
 
 static void on_ready(struct kv__rewrite *rewrite, const struct kv_op *op)
 {
-    struct job *job = container_of(rewrite, struct job, rewrite);
-    if (rewrite->err || !still_leads(job->step) || !propose(job, op)) finish_one(job->step);
+    struct item *item = container_of(rewrite, struct item, rewrite);
+    if (rewrite->err || !still_leads(item->step) || !propose(item, op)) finish_one(item->step);
 }
 
 static uint32_t bytes_to_read(const struct step *step, const struct fs_run *run)
@@ -128,24 +128,25 @@ static uint32_t bytes_to_read(const struct step *step, const struct fs_run *run)
     return step->is_dry ? (uint32_t)min_u64(run->len, SAMPLE_BYTES) : run->len;
 }
 
-static void start_job(struct step *step, uint64_t ino, const struct fs_span *span)
+static void start_item(struct step *step, uint64_t ino, const struct fs_span *span)
 {
     struct kv_server *s = step->query->server;
-    struct job *job = &step->jobs[step->njobs++];
+    struct item *item = &step->items[step->nitems++];
     uint32_t len = bytes_to_read(step, &span->run);
     uint64_t skip = hash_mix(ino + span->run.off) % (span->run.len / len) * len;
-    *job = (struct job){.step = step, .span = *span};
-    job->rewrite = (struct kv__rewrite){.server = s, .code = KV_REPACK, .packs = step->result.packs, .ready = on_ready};
+    *item = (struct item){.step = step, .span = *span};
+    item->rewrite =
+        (struct kv__rewrite){.server = s, .code = KV_REPACK, .packs = step->result.packs, .ready = on_ready};
     step->awaits++;
-    kv__rewrite_start(&job->rewrite, ino, span->run.off + skip, len);
+    kv__rewrite_start(&item->rewrite, ino, span->run.off + skip, len);
 }
 
-static void start_jobs(struct step *step, struct slice inodes)
+static void start_items(struct step *step, struct slice inodes)
 {
     const struct fs *fs = &step->query->server->store->fs;
     struct kv_repack_result *result = &step->result;
     uint64_t bytes = 0, work = 0;
-    while (result->files < inodes.n / sizeof(uint64_t) && step->njobs < STEP_JOBS && work < STEP_WORK &&
+    while (result->files < inodes.n / sizeof(uint64_t) && step->nitems < STEP_ITEMS && work < STEP_WORK &&
            bytes + FS_RUN_BYTES_MAX <= KV_DATA_MAX) {
         uint64_t ino = load_u64(inodes.p + result->files * sizeof ino);
         struct fs_span span = {.run.extents = 1};
@@ -156,7 +157,7 @@ static void start_jobs(struct step *step, struct slice inodes)
         if (span.kind == FS_SPAN_SHARED) result->counts[KV_REPACK_SHARED] += span.run.len;
         if (span.kind != FS_SPAN_OWN) continue;
         bytes += bytes_to_read(step, &span.run);
-        start_job(step, ino, &span);
+        start_item(step, ino, &span);
     }
 }
 
@@ -167,28 +168,28 @@ static void note_oldest(void *oldest, const struct fs_piece *piece)
     if (piece->kind == FS_PIECE_LOG) *(uint64_t *)oldest = min_u64(*(uint64_t *)oldest, piece->loc.index);
 }
 
-static bool has_old_data(const struct fs *fs, const struct job *job)
+static bool has_old_data(const struct fs *fs, const struct item *item)
 {
     uint64_t oldest = UINT64_MAX;
-    fs_read(fs, job->rewrite.op.ino, job->span.run.off, job->span.run.len, note_oldest, &oldest);
-    return oldest <= job->span.run.newest;
+    fs_read(fs, item->rewrite.op.ino, item->span.run.off, item->span.run.len, note_oldest, &oldest);
+    return oldest <= item->span.run.newest;
 }
 
 /* A read also fails if the data has been overwritten and freed meanwhile. */
-static void count_job(const struct fs *fs, const struct job *job, uint64_t counts[KV_REPACK_COUNTS])
+static void count_item(const struct fs *fs, const struct item *item, uint64_t counts[KV_REPACK_COUNTS])
 {
-    const struct kv_op *op = &job->rewrite.op;
-    const struct fs_run *run = &job->span.run;
-    if (job->rewrite.err) {
-        bool is_same = op->off2 == fs_fingerprint(fs, op->ino, op->off, bytes_to_read(job->step, run));
+    const struct kv_op *op = &item->rewrite.op;
+    const struct fs_run *run = &item->span.run;
+    if (item->rewrite.err) {
+        bool is_same = op->off2 == fs_fingerprint(fs, op->ino, op->off, bytes_to_read(item->step, run));
         counts[is_same ? KV_REPACK_UNREADABLE : KV_REPACK_CHANGED] += run->len;
-    } else if (job->stored && !job->step->is_dry && has_old_data(fs, job)) {
+    } else if (item->stored && !item->step->is_dry && has_old_data(fs, item)) {
         counts[KV_REPACK_CHANGED] += run->len;
-    } else if (job->stored) {
+    } else if (item->stored) {
         counts[KV_REPACK_REWRITTEN] += run->len;
-        counts[KV_REPACK_BEFORE] += job->span.stored;
-        counts[KV_REPACK_AFTER] += job->stored;
-        counts[KV_REPACK_NEEDED] += needed_bytes(&job->span, job->stored);
+        counts[KV_REPACK_BEFORE] += item->span.stored;
+        counts[KV_REPACK_AFTER] += item->stored;
+        counts[KV_REPACK_NEEDED] += needed_bytes(&item->span, item->stored);
     }
 }
 
@@ -197,7 +198,7 @@ static void send_reply(struct timer *timer)
     struct step *step = timer->arg;
     const struct kv__store *st = step->query->server->store;
     struct buf data = {0};
-    for (uint32_t i = 0; i < step->njobs; i++) count_job(&st->fs, &step->jobs[i], step->result.counts);
+    for (uint32_t i = 0; i < step->nitems; i++) count_item(&st->fs, &step->items[i], step->result.counts);
     kv_repack_encode(&step->result, &data);
     const struct kv_reply reply = {.status = step->err, .index = st->local.as_of, .data = buf_slice(&data)};
     list_remove(&step->link);
@@ -228,7 +229,7 @@ void kv__repack_start(struct list *steps, struct kv__query *q, kv__repack_done_f
     else if (s->store->site != KV_SITE_PRIMARY)
         step->result.obstacle = KV_REPACK_STANDBY;
     else
-        start_jobs(step, q->op.data);
+        start_items(step, q->op.data);
     finish_one(step);
 }
 
@@ -247,7 +248,7 @@ void kv__repack_free(struct list *steps)
     {
         struct step *step = container_of(link, struct step, link);
         clock_disarm(step->query->server->clock, &step->reply);
-        for (uint32_t i = 0; i < step->njobs; i++) kv__rewrite_free(&step->jobs[i].rewrite);
+        for (uint32_t i = 0; i < step->nitems; i++) kv__rewrite_free(&step->items[i].rewrite);
         free(step);
     }
 }

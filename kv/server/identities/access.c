@@ -6,7 +6,7 @@
 #include "fs/accounts/account.h"
 #include "kv/lock/table.h"
 #include "kv/proto/volume_changes.h"
-#include "kv/server/standbys/standby.h"
+#include "kv/server/standbys/standby_node.h"
 #include "kv/status.h"
 #include "kv/store/identities/alias.h"
 #include "kv/store/identities/confine.h"

@@ -10,7 +10,7 @@
 #include "kv/server/cluster/upgrade.h"
 #include "kv/store/identities/tokens.h"
 #include "base/address.h"
-#include "kv/store/standbys/standby.h"
+#include "kv/store/standbys/standby_exec.h"
 
 #define CONNECTIONS_MAX 64
 

@@ -12,7 +12,7 @@
 #include "kv/store/snapshots/last_whole.h"
 #include "kv/store/snapshots/named.h"
 #include "kv/store/snapshots/volume_schedule.h"
-#include "kv/store/standbys/standby.h"
+#include "kv/store/standbys/standby_exec.h"
 
 /* A lack of space must last this long, because a leader whose own disk is full hands over instead. */
 #define CONFIRM_NS (3 * NS_PER_S)

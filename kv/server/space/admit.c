@@ -12,7 +12,7 @@
 #include "kv/server/snapshots/snapshots.h"
 #include "kv/space/place.h"
 #include "kv/server/space/space.h"
-#include "kv/store/space/trial.h"
+#include "kv/store/space/rehearsal.h"
 
 #include <stdlib.h>
 
@@ -200,9 +200,9 @@ static int admit_to_accounts(struct applicant *a)
     if (!is_tight(&st->fs, a->op)) return 0;
     st->fs.local.open_unlinked = count_open;
     st->fs.local.open_unlinked_arg = a;
-    int err = kv__trial(st, a->session, a->op);
+    int err = kv__rehearse(st, a->session, a->op);
     st->fs.local.open_unlinked = NULL;
-    if (err != -EDQUOT || !a->counted || kv__trial(st, a->session, a->op) != 0) return 0; /* The store decides. */
+    if (err != -EDQUOT || !a->counted || kv__rehearse(st, a->session, a->op) != 0) return 0; /* The store decides. */
     int verdict = await_release(a);
     return verdict ? verdict : -EDQUOT;
 }
@@ -316,7 +316,7 @@ static int admit_to_disks(struct applicant *a)
     if (delay) return delay;
     const struct prospects p = prospects_of(a, lack);
     if (!p.releases && !p.reuses && !p.snapshots && !a->expects_mount) return -ENOSPC;
-    if (kv__trial(s->store, a->session, a->op) != 0) return -ENOSPC; /* It would fail even with the space. */
+    if (kv__rehearse(s->store, a->session, a->op) != 0) return -ENOSPC; /* It would fail even with the space. */
     int verdict = p.releases ? await_release(a) : 0;
     if (verdict) return verdict;
     if (p.snapshots && p.balance.provisional) return KV__ADMIT_WAIT;

@@ -78,7 +78,8 @@ static bool fits(struct kv_server *s, const struct budget_balance *b, const stru
 {
     if (op->code != KV_WRITE && fs_inos_exhausted(&s->store->fs)) return false;
     if (logs_take(s, b, b->promised.credit + bytes)) {
-        if (kv__op_info(op->code)->adds == KV_ADDS_RESERVED) return budget_fits_reservation(b, bytes, new_reservations(s, op));
+        if (kv__op_info(op->code)->adds == KV_ADDS_RESERVED)
+            return budget_fits_reservation(b, bytes, new_reservations(s, op));
         if (budget_fits(b, bytes)) return true;
     }
     return uses_reservation(s, b, op) && budget_fits_reserved(b, bytes) && logs_take(s, b, bytes);

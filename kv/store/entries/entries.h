@@ -17,7 +17,7 @@ struct kv__entry_writer {
     struct fs_ctx ctx;
     uint64_t index;       /* of the log entry */
     const uint8_t *entry; /* its bytes */
-    /* The functions of feed.h. They are NULL in a trial, which reports nothing. */
+    /* The functions of feed.h. They are NULL in a rehearsal, which reports nothing. */
     void (*before)(const struct kv__store *st, const struct kv_op *op, struct buf *before);
     void (*after)(struct kv__store *st, const struct kv_op *op, const struct kv_reply *reply, struct buf *before);
 };

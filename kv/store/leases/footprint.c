@@ -147,7 +147,8 @@ void kv_footprint(const struct fs *fs, const struct kv_op *op, kv_access_fn *vis
     case KV_FOOTPRINT_RIGHTS:
         return use(w, op->ino, KV_ACCESS_RIGHTS);
     case KV_FOOTPRINT_SETS:
-        return use(w, op->ino, op->flags & (FS_SET_MODE | FS_SET_UID | FS_SET_GID) ? KV_ACCESS_RIGHTS : KV_ACCESS_WRITE);
+        return use(w, op->ino,
+                   op->flags & (FS_SET_MODE | FS_SET_UID | FS_SET_GID) ? KV_ACCESS_RIGHTS : KV_ACCESS_WRITE);
     case KV_FOOTPRINT_COPIES:
     case KV_FOOTPRINT_LINKS:
         use(w, op->ino2, KV_ACCESS_WRITE);

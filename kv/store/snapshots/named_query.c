@@ -13,7 +13,7 @@
 #include "kv/store/query.h"
 #include "kv/store/snapshots/old_access.h"
 #include "kv/store/snapshots/volume_snapshots.h"
-#include "kv/store/standbys/standby.h"
+#include "kv/store/standbys/standby_exec.h"
 
 #define LIST_MODE      (S_IFDIR | 0555)
 #define NAME_STEPS_MAX 8192U /* A longer search for an omitted volume counts as a match. */

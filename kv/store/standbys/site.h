@@ -1,4 +1,5 @@
-/* site.h - the rows that describe a cluster as a standby or a source (kv/proto/standby.h). standby.h has their rules.
+/* site.h - the rows that describe a cluster as a standby or a source (kv/proto/standby.h). standby_exec.h has their
+ * rules.
  *
  *   key             value
  *   w               kv_site_state_encode(); absent in a cluster that has always been a primary

@@ -1,8 +1,8 @@
-/* standby_list.c - what a source records about its standbys. See standby.h. */
+/* standby_list.c - what a source records about its standbys. See standby_exec.h. */
 #include "fs/snapshots/omitted.h"
 #include "kv/store/snapshots/named.h"
 #include "kv/store/identities/ownership.h"
-#include "kv/store/standbys/standby.h"
+#include "kv/store/standbys/standby_exec.h"
 #include "kv/store/identities/tokens.h"
 
 static bool can_never_report(const struct kv__store *st, const struct kv_standby *standby)

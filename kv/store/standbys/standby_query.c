@@ -1,7 +1,7 @@
-/* standby_query.c - the queries of a transfer between two clusters. See standby.h. */
+/* standby_query.c - the queries of a transfer between two clusters. See standby_exec.h. */
 #include "fs/snapshots/unsent.h"
 #include "kv/store/snapshots/pins.h"
-#include "kv/store/standbys/standby.h"
+#include "kv/store/standbys/standby_exec.h"
 
 _Static_assert(FS_DELTA_LISTED_MAX <= (uint64_t)KV_DATA_MAX, "the data of a listing is read like that of one reply");
 

@@ -11,7 +11,7 @@
 #include "kv/proto/volume_snapshots.h"
 #include "kv/proto/wire.h"
 #include "kv/store/snapshots/named.h"
-#include "kv/store/standbys/standby.h"
+#include "kv/store/standbys/standby_exec.h"
 
 /* Plus the id of its snapshot, this is the number of a link. The kernel may cache the target of each number. */
 #define LINK_INO (FS_TAG_LIST | FS_DELTA_INO_END)

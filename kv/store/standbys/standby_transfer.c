@@ -1,4 +1,4 @@
-/* standby_transfer.c - the imports of a standby. See standby.h.
+/* standby_transfer.c - the imports of a standby. See standby_exec.h.
  *
  * The source decides only what new snapshots contain. Their names, times and deletion follow the standby's clock. */
 #include "fs/data/parity_mark.h"
@@ -8,7 +8,7 @@
 #include "kv/store/snapshots/named.h"
 #include "kv/store/snapshots/volume_snapshots.h"
 #include "kv/store/space/copies.h"
-#include "kv/store/standbys/standby.h"
+#include "kv/store/standbys/standby_exec.h"
 
 /* After a drill, the snapshots that the promotion has kept return to their schedule this much later. */
 #define KEPT_AFTER_FOLLOW_NS ((uint64_t)24 * 3600 * NS_PER_S)

@@ -1,7 +1,7 @@
 /* jobs.c - see jobs.h. The linker replaces the three functions by which a job uses its event loop. */
 #include "tests/sim/laws/jobs.h"
 
-#include "admin/backup/job.h"
+#include "admin/backup/cmd.h"
 #include "admin/hold/hold.h"
 
 #define CALL_MS    15000u
@@ -23,7 +23,7 @@ void __wrap_io_loop_stop(struct laws_job *j) { j->resumes = true; }
 struct clock *__wrap_io_clock(struct laws_job *j) { return sim_clock(j->w->cluster->world, SIM_CLIENT_PROC); }
 /* NOLINTEND(clang-diagnostic-reserved-identifier) */
 
-static void say(struct backup_job *job, const char *text)
+static void say(struct backup_cmd *job, const char *text)
 {
     sim_say(container_of(job, struct laws_job, job)->w->cluster, "laws: job: %s", text);
 }

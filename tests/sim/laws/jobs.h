@@ -6,7 +6,7 @@
 #include "tests/sim/laws/laws.h"
 
 struct laws_job {
-    struct backup_job job;
+    struct backup_cmd job;
     struct laws *w;
     uint64_t waits_left; /* until it is killed; 0: it is not */
     bool resumes;

@@ -2,7 +2,7 @@
  *
  * Its time passes only while the transfer waits for it. Its model knows no files of its own, and takes each published
  * tree from the model of the source. Each transfer runs as a new service, which is killed after a number of waits. */
-#include "admin/standby/transfer/standby.h"
+#include "admin/standby/transfer/transfer.h"
 #include "fs/inode.h"
 #include "fs/snapshots/history.h"
 #include "fs/snapshots/unsent.h"

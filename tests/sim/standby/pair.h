@@ -3,7 +3,7 @@
 #define QFS_TESTS_STANDBY_PAIR_H
 
 #include "sim/swarm.h"
-#include "admin/standby/transfer/standby.h"
+#include "admin/standby/transfer/transfer.h"
 
 enum { USER_PROC = SIM_CLIENT_PROC, SERVICE_PROC };
 

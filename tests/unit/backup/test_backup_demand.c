@@ -36,8 +36,8 @@ static void write_file(struct backup__writer *writer, const struct file *file)
 static void add_archive(struct backup__demand *demand, uint64_t id, struct file first, struct file second)
 {
     struct io_loop *loop = io_loop_new();
-    struct backup_job writing = {.loop = loop, .archive = {.index = id, .id = id, .base_id = id - 1}};
-    struct backup_job reading = {.loop = loop};
+    struct backup_cmd writing = {.loop = loop, .archive = {.index = id, .id = id, .base_id = id - 1}};
+    struct backup_cmd reading = {.loop = loop};
     int fd = memfd_create("archive", MFD_CLOEXEC);
     assert_int_equal(backup__libarchive_load(&writing), 0);
     struct backup__writer *writer = backup__writer_open(&writing, fd, false);

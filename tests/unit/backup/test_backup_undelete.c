@@ -31,11 +31,11 @@ static struct {
     struct kv_client *admin;
     struct sync last;
     uint64_t seed;
-    struct backup_job *job;
+    struct backup_cmd *job;
     unsigned changes_left; /* until the job is killed; 0: no limit */
     const char *victim;    /* the name of a file that is written just before the request that would remove it */
     struct kv_call late_write;
-    struct backup_job *rival; /* restores /above/t to /above/copy while another job waits, */
+    struct backup_cmd *rival; /* restores /above/t to /above/copy while another job waits, */
     unsigned waits_left;      /* after so many waits */
     unsigned calls;
     int archive; /* the one being written */
@@ -51,12 +51,12 @@ void __wrap_io_loop_run(struct io_loop *loop);
 void __wrap_io_loop_stop(struct io_loop *loop);
 struct clock *__wrap_io_clock(struct io_loop *loop);
 
-struct backup__sink *__wrap_backup__sink_open(struct backup_job *job, int fd, bool compress);
+struct backup__sink *__wrap_backup__sink_open(struct backup_cmd *job, int fd, bool compress);
 void __wrap_backup__sink_write(struct backup__sink *sink, struct slice bytes);
 void __wrap_backup__sink_flush(struct backup__sink *sink);
 void __wrap_backup__sink_close(struct backup__sink *sink);
 
-struct backup__sink *__wrap_backup__sink_open(struct backup_job *job, int fd, bool compress)
+struct backup__sink *__wrap_backup__sink_open(struct backup_cmd *job, int fd, bool compress)
 {
     rig.archive = fd;
     return NULL;
@@ -273,7 +273,7 @@ static void spoil(void)
 static int run_job(const struct fs_snapshot *snapshot, bool replaces, unsigned changes)
 {
     struct fs_snapshot present = take_snapshot();
-    struct backup_job job = {.kv = client(rig.world, ++rig.seed, false), .snapshot = snapshot, .since = &present};
+    struct backup_cmd job = {.kv = client(rig.world, ++rig.seed, false), .snapshot = snapshot, .since = &present};
     rig.job = &job;
     rig.changes_left = changes;
     int err = replaces ? backup_replace(&job, "/above/t") : backup_undelete(&job, "/above/t", "/above/t");
@@ -354,7 +354,7 @@ static void write_during_replace(const char *dir, const char *name, bool recreat
     fill(recreates ? make(ino_of(dir), name, S_IFREG | 0644) : ino_of(path), 'y');
     assert_int_equal(fs_walk(store(), slice_str(path), &before), 0);
 
-    struct backup_job job = {.kv = client(rig.world, ++rig.seed, false), .snapshot = &snapshot, .since = &present};
+    struct backup_cmd job = {.kv = client(rig.world, ++rig.seed, false), .snapshot = &snapshot, .since = &present};
     rig.job = &job;
     rig.changes_left = 0;
     assert_int_equal(backup_replace(&job, "/above/t"), -EBUSY);
@@ -409,7 +409,7 @@ static void intrude(const char *path, enum intrusion how, bool forced)
     rig.late_write = (struct kv_call){.op = {.code = KV_WRITE, .ino = ino, .off = FILE_BYTES, .data = slice_str("!")},
                                       .done = ignore_reply};
 
-    struct backup_job job = {.kv = client(rig.world, ++rig.seed, false),
+    struct backup_cmd job = {.kv = client(rig.world, ++rig.seed, false),
                              .snapshot = &snapshot,
                              .since = &present,
                              .copy.despite_locks = forced};
@@ -438,15 +438,15 @@ static void replace_checks_a_file_as_it_removes_it(void **state)
 
 /* ---- the history, and omitted volumes ---- */
 
-static void note_warning(struct backup_job *job, const char *text)
+static void note_warning(struct backup_cmd *job, const char *text)
 {
     const char *name = strstr(text, "kept-volume-");
     if (name) snprintf(rig.aside, sizeof rig.aside, "%.*s", (int)sizeof rig.aside - 1, name);
 }
 
-static struct backup_job job_for(const struct fs_snapshot *snapshot, const struct fs_snapshot *since)
+static struct backup_cmd job_for(const struct fs_snapshot *snapshot, const struct fs_snapshot *since)
 {
-    return (struct backup_job){.kv = rig.admin, .snapshot = snapshot, .since = since, .warn = note_warning};
+    return (struct backup_cmd){.kv = rig.admin, .snapshot = snapshot, .since = since, .warn = note_warning};
 }
 
 static void rename_entry(uint64_t dir, const char *from, const char *to)
@@ -479,7 +479,7 @@ static struct fs_snapshot take_scheduled(void)
 /* Returns the archive, and stores its id. */
 static int back_up(const struct fs_snapshot *snapshot, const struct fs_snapshot *since, uint64_t *id)
 {
-    struct backup_job job = job_for(snapshot, since);
+    struct backup_cmd job = job_for(snapshot, since);
     int fd = memfd_create("archive", MFD_CLOEXEC);
     if (backup_create(&job, "/above/t", fd, false)) fail_msg("%s", job.message);
     *id = job.archive.id;
@@ -489,7 +489,7 @@ static int back_up(const struct fs_snapshot *snapshot, const struct fs_snapshot 
 /* Closes the archives, and returns the number of omitted volumes. */
 static uint64_t restore_chain(int full, int increment)
 {
-    struct backup_job job = job_for(NULL, NULL);
+    struct backup_cmd job = job_for(NULL, NULL);
     const struct backup_input inputs[] = {{full, "full"}, {increment, "increment"}};
     assert_int_equal(lseek(full, 0, SEEK_SET) + lseek(increment, 0, SEEK_SET), 0);
     if (backup_restore(&job, inputs, 2, "/copy")) fail_msg("%s", job.message);
@@ -522,7 +522,7 @@ static void an_increment_has_all_names_and_no_omitted_file(void **state)
 static int increment_that_lists_omitted_files(uint64_t base_id)
 {
     static const char list[] = "fdb/table";
-    struct backup_job job = {.archive = {.index = 1, .id = 1, .base_id = base_id}};
+    struct backup_cmd job = {.archive = {.index = 1, .id = 1, .base_id = base_id}};
     struct backup__member removals = {.attr = {.mode = S_IFREG, .size = sizeof list}}, volume = {.attr.mode = S_IFDIR};
     int fd = memfd_create("archive", MFD_CLOEXEC);
     struct backup__writer *writer = backup__writer_open(&job, fd, false);
@@ -581,7 +581,7 @@ static void undelete_copies_a_file_whose_survivor_is_in_another_volume(void **st
     const uint64_t volume = make_volume("v", 0), file = make_file(volume, "a");
     change((struct kv_op){.code = KV_LINK, .ino = file, .ino2 = volume, .name = slice_str("b")});
     const struct fs_snapshot snapshot = take_snapshot();
-    struct backup_job job = job_for(&snapshot, NULL);
+    struct backup_cmd job = job_for(&snapshot, NULL);
     assert_true(backup_any_linked(&job, slice_of(&file, sizeof file)));
     remove_entry(volume, "a", KV_UNLINK);
     assert_false(backup_any_linked(&job, slice_of(&file, sizeof file)));
@@ -635,7 +635,7 @@ static void undelete_counts_an_omitted_volume(void **state)
     for (char name[] = "c"; name[0] < 'm'; name[0]++) make(ino_of("above/t"), name, S_IFIFO);
     const struct fs_snapshot night = take_scheduled();
     remove_entry(volume, "table", KV_UNLINK);
-    struct backup_job job = job_for(&night, NULL);
+    struct backup_cmd job = job_for(&night, NULL);
     assert_int_equal(backup_undelete(&job, "/above/t", "/above/t"), 0);
     assert_int_equal(job.omitted, 1);
     end_world();
@@ -698,7 +698,7 @@ static bool is_described_by(const char *path, const char *wanted)
 /* The client dies without closing its session, so the next one has to take its volumes. */
 static int work_on_volume(enum work work, const struct fs_snapshot *snapshot, const char *target, unsigned changes)
 {
-    struct backup_job job = job_for(snapshot, NULL);
+    struct backup_cmd job = job_for(snapshot, NULL);
     struct backup_clone clone = {.source = "/above", .target = target, .from = snapshot};
     job.kv = client(rig.world, ++rig.seed, false);
     job.holds = holds_new(NULL, job.kv, 0);
@@ -916,14 +916,14 @@ static void assert_is_database(const char *path)
 
 static int archive_of(const struct fs_snapshot *snapshot, const char *path)
 {
-    struct backup_job job = job_for(snapshot, NULL);
+    struct backup_cmd job = job_for(snapshot, NULL);
     const int fd = memfd_create("archive", MFD_CLOEXEC);
     if (backup_create(&job, path, fd, false)) fail_msg("%s", job.message);
     return fd;
 }
 
 /* `refusal` is a part of the expected message, or NULL for a success. */
-static void assert_outcome(const struct backup_job *job, const char *refusal)
+static void assert_outcome(const struct backup_cmd *job, const char *refusal)
 {
     fake_run(&rig.world->f, 50 * MS);
     if (refusal ? !job->err || !strstr(job->message, refusal) : job->err != 0)
@@ -933,7 +933,7 @@ static void assert_outcome(const struct backup_job *job, const char *refusal)
 
 static void restore_to(int fd, const char *path, bool files_only, const char *refusal)
 {
-    struct backup_job job = job_for(NULL, NULL);
+    struct backup_cmd job = job_for(NULL, NULL);
     job.files_only = files_only;
     assert_int_equal(lseek(fd, 0, SEEK_SET), 0);
     backup_restore(&job, &(struct backup_input){fd, "archive"}, 1, path);
@@ -942,7 +942,7 @@ static void restore_to(int fd, const char *path, bool files_only, const char *re
 
 static void undelete_to(const struct fs_snapshot *snapshot, const char *from, const char *to, const char *refusal)
 {
-    struct backup_job job = job_for(snapshot, NULL);
+    struct backup_cmd job = job_for(snapshot, NULL);
     job.holds = holds_new(NULL, job.kv, 0);
     job.advice = "repeat it";
     backup_undelete(&job, from, to);
@@ -983,7 +983,7 @@ static void undelete_loses_no_volume(void **state)
     remove_entry(top, "a", KV_UNLINK);
     make(top, "db", S_IFDIR | 0755);
     undelete_to(&snapshot, "/above/t", "/above/t", "a plain directory is in its place");
-    struct backup_job job = job_for(&snapshot, NULL);
+    struct backup_cmd job = job_for(&snapshot, NULL);
     backup_replace_check(&job, "/above/t", NULL, NULL);
     assert_outcome(&job, "a plain directory is in its place");
     assert_false(exists("above/t/a"));
@@ -1053,7 +1053,7 @@ static void a_diff_asks_nothing_about_each_new_volume(void **state)
     for (unsigned i = 0; i < VOLUMES; i++)
         change(kv_op_volume_create(dir, slice_of(&(char){(char)('a' + i)}, 1), &(struct fs_volume){0}, 0, 0));
     const struct fs_snapshot newer = take_snapshot();
-    struct backup_job job = job_for(&newer, &older);
+    struct backup_cmd job = job_for(&newer, &older);
     rig.calls = 0;
     assert_int_equal(backup_diff(&job, "/", count_difference, &added), 0);
     assert_int_equal(added, VOLUMES + 1);
@@ -1087,7 +1087,7 @@ static void undelete_spares_a_draft_that_another_run_has_just_published(void **s
         .code = KV_RENAME, .ino = above, .name = slice_str(draft.text), .ino2 = above, .name2 = slice_str("copy")};
     rig.victim = draft.text;
     rig.late_write = (struct kv_call){.op = publish, .done = ignore_reply};
-    struct backup_job job = job_for(&snapshot, NULL);
+    struct backup_cmd job = job_for(&snapshot, NULL);
     assert_int_not_equal(backup_undelete(&job, "/above/t", "/above/copy"), 0);
     assert_null(rig.victim);
     assert_true(exists("above/copy/file"));
@@ -1137,7 +1137,7 @@ static int race_undeletes(unsigned waits)
 {
     const struct fs_snapshot snapshot = start_world(1);
     const uint64_t before = entries_of(ino_of("above"));
-    struct backup_job jobs[] = {job_for(&snapshot, NULL), job_for(&snapshot, NULL)};
+    struct backup_cmd jobs[] = {job_for(&snapshot, NULL), job_for(&snapshot, NULL)};
     char *wanted = describe_as_above("above/t", false);
     int lost = 0;
     jobs[1].kv = client(rig.world, ++rig.seed, false);
@@ -1224,12 +1224,12 @@ static void a_deletion_keeps_the_snapshots_until_the_files_are_gone(void **state
     }
 }
 
-static void advise(struct backup_job *job, uint64_t volume, bool was_unfinished) { job->advice = "repeat it"; }
+static void advise(struct backup_cmd *job, uint64_t volume, bool was_unfinished) { job->advice = "repeat it"; }
 
 /* Returns whether it was killed. */
 static bool replace_from(int fd, unsigned changes)
 {
-    struct backup_job job = job_for(NULL, NULL);
+    struct backup_cmd job = job_for(NULL, NULL);
     job.kv = client(rig.world, ++rig.seed, false);
     job.restore.before_replacing = advise;
     rig.job = &job;
@@ -1274,7 +1274,7 @@ static void an_archive_that_omits_a_volume_does_not_replace_it(void **state)
     make_file(make_volume("db", KV_UNSCHEDULED), "table");
     const struct fs_snapshot night = take_scheduled();
     const int fd = archive_of(&night, "/above/t/db");
-    struct backup_job job = job_for(NULL, NULL);
+    struct backup_cmd job = job_for(NULL, NULL);
     job.restore.before_replacing = advise;
     assert_int_equal(lseek(fd, 0, SEEK_SET), 0);
     backup_restore(&job, &(struct backup_input){fd, "archive"}, 1, "/above/t/db");
@@ -1346,7 +1346,7 @@ static void a_rollback_passes_borders_below_its_top(void **state)
     make_plain_volume("music");
     fill(document, 'x');
     const struct fs_snapshot present = take_snapshot();
-    struct backup_job job = job_for(&snapshot, &present);
+    struct backup_cmd job = job_for(&snapshot, &present);
     backup_replace(&job, "/");
     assert_outcome(&job, NULL);
     assert_filled("films/film", 0, 'f');
@@ -1377,7 +1377,7 @@ static void undelete_gives_a_closed_file_its_last_permissions(void **state)
 static void undelete_shows_no_entry_to_more_users(void **state)
 {
     const struct fs_snapshot snapshot = start_world(1);
-    struct backup_job job = job_for(&snapshot, NULL);
+    struct backup_cmd job = job_for(&snapshot, NULL);
     assert_int_equal(backup_undelete(&job, "/above/t/a", "/a"), -EPERM);
     assert_false(exists("a"));
     remove_entry(ino_of("above/t"), "a", KV_UNLINK);

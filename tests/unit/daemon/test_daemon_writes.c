@@ -20,7 +20,7 @@
 
 #include "admin/service/outside.h"
 #include "base/scoped.h"
-#include "daemon/service/jobs.h"
+#include "daemon/service/children.h"
 #include "tests/unit/deadline.h"
 #include "util/file.h"
 #include "util/pidfile.h"
@@ -144,7 +144,7 @@ static void test_a_closed_file_is_recorded_under_its_last_name(void **state)
     assert_int_equal(file_replace("run/units", slice_str(UNIT "\n"), 0644), 0);
     const int table = create("a/table");
     const pid_t job = fork();
-    if (!job) _exit(job_record_writes(&setup, &(struct job_news){0}));
+    if (!job) _exit(child_record_writes(&setup, &(struct child_news){0}));
     await_record(TOP "/a/table\n");
     close(table);
 

@@ -18,7 +18,7 @@
 #include "kv/store/identities/ownership.h"
 #include "kv/store/identities/tokens.h"
 #include "kv/store/space/copies.h"
-#include "kv/store/standbys/standby.h"
+#include "kv/store/standbys/standby_exec.h"
 
 #define OP(name, ...) .op = {.code = KV_##name, __VA_ARGS__}
 #define TEXT(text)    slice_str(text)

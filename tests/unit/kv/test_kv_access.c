@@ -3,10 +3,10 @@
 
 #include "kv/client/client.h"
 #include "kv/lock/table.h"
-#include "kv/server/standbys/standby.h"
+#include "kv/server/standbys/standby_node.h"
 #include "kv/store/identities/machines.h"
 #include "kv/store/identities/revoked.h"
-#include "kv/store/standbys/standby.h"
+#include "kv/store/standbys/standby_exec.h"
 
 static struct world *w;
 static struct sync result;

@@ -205,7 +205,7 @@ static void every_operation_stays_in_the_volume(void **state)
 {
     for (enum kv_code code = 1; code < CODES; code++) {
         if (!kv_code_name(code)) continue;
-        if (kv__confinable(code) != (aims[code] >= NO_OBJECT)) 
+        if (kv__confinable(code) != (aims[code] >= NO_OBJECT))
             fail_msg("%s needs an aim in this test that agrees with its rule in KV_OPS", kv_code_name(code));
         if (aims[code] == LEADER_ONLY || aims[code] == NO_OBJECT) continue;
         assert_denied(aimed(code, &other, 0));

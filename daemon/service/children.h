@@ -1,4 +1,4 @@
-/* jobs.h - the steps of a contender that can block. contend.c runs each in a child process, so that it can always
+/* children.h - the steps of a contender that can block. contend.c runs each in a child process, so that it can always
  * freeze the service in time.
  *
  * These files in the unit's runtime directory tell a later process what is left to undo:
@@ -9,9 +9,9 @@
  *   held        The units may start. It has the cluster and the volume.
  *   frozen      They may not start for now.
  *
- * The file "description" has the result of the last survey, and "outside" that of job_record_writes(). */
-#ifndef QFS_DAEMON_SERVICE_JOBS_H
-#define QFS_DAEMON_SERVICE_JOBS_H
+ * The file "description" has the result of the last survey, and "outside" that of child_record_writes(). */
+#ifndef QFS_DAEMON_SERVICE_CHILDREN_H
+#define QFS_DAEMON_SERVICE_CHILDREN_H
 
 #include <limits.h>
 #include <stdatomic.h>
@@ -33,36 +33,36 @@ struct service_setup {
     struct buf description; /* as the contender has last seen it */
 };
 
-/* The parent shares this memory with its jobs. */
-struct job_news {
+/* The parent shares this memory with its children. */
+struct child_news {
     atomic_bool is_mounted, is_deactivating;
     atomic_bool wants_addresses, has_addresses; /* The parent sets the second. */
     _Atomic enum contender_units units;
     _Atomic uint64_t frozen_at;          /* The parent sets it, in microseconds of CLOCK_MONOTONIC. */
     atomic_bool has_surveyed;            /* The parent clears it. */
-    atomic_bool has_reviewed;            /* A unit may have restarted. job_record_writes() clears it. */
-    char cause[KV_SERVICE_TEXT_MAX + 1]; /* It is valid once job_run() has returned. */
+    atomic_bool has_reviewed;            /* A unit may have restarted. child_record_writes() clears it. */
+    char cause[KV_SERVICE_TEXT_MAX + 1]; /* It is valid once child_run() has returned. */
     char warning[KV_SERVICE_TEXT_MAX + 1];
 };
 
 /* Each returns an exit code, which is EXIT_USAGE if repeating it cannot help. */
-typedef int job_fn(const struct service_setup *s, struct job_news *news);
+typedef int child_fn(const struct service_setup *s, struct child_news *news);
 /* Mounts the volume unless `is_mounted` is set, and returns when the mount has ended. */
-job_fn job_mount;
+child_fn child_mount;
 /* Returns when the mount's process has stored its changes and ended. */
-job_fn job_unmount;
+child_fn child_unmount;
 /* Starts the units unless `units` says that they run, and returns when they have failed. */
-job_fn job_run;
-job_fn job_stop;
-job_fn job_kill;
+child_fn child_run;
+child_fn child_stop;
+child_fn child_kill;
 /* Binds the units to the target and covers the mount points, so that nothing runs or is written without the volume. */
-job_fn job_guard;
-/* Keeps the description current and new units bound, while job_run() does not. It never returns. */
-job_fn job_survey;
+child_fn child_guard;
+/* Keeps the description current and new units bound, while child_run() does not. It never returns. */
+child_fn child_survey;
 /* Records the files that the units write outside the mount points, and returns a moment after they have ended. */
-job_fn job_record_writes;
+child_fn child_record_writes;
 /* Runs the command of --check. */
-job_fn job_check;
+child_fn child_check;
 
 struct runtime_file {
     char path[PATH_MAX];
@@ -70,16 +70,16 @@ struct runtime_file {
 struct runtime_file runtime_file(const struct service_setup *s, const char *name);
 bool runtime_has(const struct service_setup *s, const char *name);
 /* Adds the units that may run. It does not block. */
-void job_load_units(const struct service_setup *s, struct unit_list *units);
+void child_load_units(const struct service_setup *s, struct unit_list *units);
 /* Applies the action to those units. */
-void job_apply(const struct service_setup *s, enum groups_action action);
+void child_apply(const struct service_setup *s, enum groups_action action);
 
 /* ---- for watch.c ---- */
 
-int job_save_units(const struct service_setup *s, const struct unit_list *units);
+int child_save_units(const struct service_setup *s, const struct unit_list *units);
 /* Returns EXIT_FAILED. */
-__attribute__((format(printf, 2, 3))) int job_give_cause(struct job_news *news, const char *format, ...);
+__attribute__((format(printf, 2, 3))) int child_give_cause(struct child_news *news, const char *format, ...);
 /* Shows the volume's directories at the mount points, or gives the cause why no unit may use them. */
-int job_prepare_points(const struct service_setup *s, struct job_news *news);
+int child_prepare_points(const struct service_setup *s, struct child_news *news);
 
 #endif

@@ -1,4 +1,4 @@
-/* standby.c - the role of a cluster. See standby.h.
+/* standby_exec.c - the role of a cluster. See standby_exec.h.
  *
  * Promotion and failback rewind the tree with a local delta. A forced promotion skips inode numbers, so none ever
  * names two files.
@@ -15,7 +15,7 @@
  *   source cannot change intact history.
  * - A file with unreadable data is withheld, and a hidden snapshot keeps what has arrived. A hole would read as
  *   zeros, and the next delta needs the exact tree. */
-#include "kv/store/standbys/standby.h"
+#include "kv/store/standbys/standby_exec.h"
 
 #include "fs/snapshots/unsent.h"
 #include "kv/store/identities/alias.h"

@@ -1,6 +1,6 @@
-/* standby.h - how far the standbys are behind, as the source or the standby itself sees it. */
-#ifndef QFS_MONITOR_STANDBY_H
-#define QFS_MONITOR_STANDBY_H
+/* standby_lag.h - how far the standbys are behind, as the source or the standby itself sees it. */
+#ifndef QFS_MONITOR_STANDBY_LAG_H
+#define QFS_MONITOR_STANDBY_LAG_H
 
 #include "admin/monitor/problem.h"
 

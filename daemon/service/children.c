@@ -1,5 +1,5 @@
-/* jobs.c - the jobs that mount, unmount, check and stop. See jobs.h. */
-#include "daemon/service/jobs.h"
+/* children.c - the children that mount, unmount, check and stop. See children.h. */
+#include "daemon/service/children.h"
 
 #include <poll.h>
 #include <signal.h>
@@ -30,7 +30,7 @@ bool runtime_has(const struct service_setup *s, const char *name)
     return access(runtime_file(s, name).path, F_OK) == 0;
 }
 
-int job_give_cause(struct job_news *news, const char *format, ...)
+int child_give_cause(struct child_news *news, const char *format, ...)
 {
     va_list args;
     va_start(args, format);
@@ -39,27 +39,27 @@ int job_give_cause(struct job_news *news, const char *format, ...)
     return EXIT_FAILED;
 }
 
-void job_load_units(const struct service_setup *s, struct unit_list *units)
+void child_load_units(const struct service_setup *s, struct unit_list *units)
 {
     SCOPED_TEXT names = file_read_text(runtime_file(s, "units").path);
     if (names) unit_list_parse(units, names);
 }
 
-int job_save_units(const struct service_setup *s, const struct unit_list *units)
+int child_save_units(const struct service_setup *s, const struct unit_list *units)
 {
     SCOPED_BUF names = {0};
     for (size_t i = 0; i < units->n; i++) buf_printf(&names, "%s\n", units->v[i]);
     return file_replace(runtime_file(s, "units").path, buf_slice(&names), FILE_MODE);
 }
 
-void job_apply(const struct service_setup *s, enum groups_action action)
+void child_apply(const struct service_setup *s, enum groups_action action)
 {
     SCOPED_UNITS units = {0};
-    job_load_units(s, &units);
+    child_load_units(s, &units);
     groups_apply(&s->groups, &units, action);
 }
 
-int job_check(const struct service_setup *s, struct job_news *news)
+int child_check(const struct service_setup *s, struct child_news *news)
 {
     const char *const line[] = {"sh", "-c", s->settings.v[SERVICE_CHECK], NULL};
     return subprocess_run(line, &(struct subprocess_options){.output = SUBPROCESS_NULL}) ? EXIT_FAILED : EXIT_OK;
@@ -67,7 +67,7 @@ int job_check(const struct service_setup *s, struct job_news *news)
 
 /* ---- the mount points ---- */
 
-static bool are_mounted(const struct service_setup *s, const struct job_news *news)
+static bool are_mounted(const struct service_setup *s, const struct child_news *news)
 {
     for (size_t i = 0; news->wants_addresses && i < s->points.n; i++)
         if (bare_point_top(s->points.v[i]) != TOP_QUORUMFS) return false;
@@ -95,7 +95,7 @@ static int mount_volume(const struct service_setup *s)
     return file_replace(runtime_file(s, "mounted").path, slice_str(""), FILE_MODE) ? EXIT_FAILED : EXIT_OK;
 }
 
-int job_mount(const struct service_setup *s, struct job_news *news)
+int child_mount(const struct service_setup *s, struct child_news *news)
 {
     const int code = news->is_mounted ? EXIT_OK : mount_volume(s);
     if (code) return code;
@@ -113,33 +113,33 @@ static bool volume_has(const struct service_setup *s, const char *name)
 }
 
 /* The directory is opened first, because a link in the volume must not decide what is mounted. */
-static int bind_directory(const struct service_setup *s, const char *given, const char *point, struct job_news *news)
+static int bind_directory(const struct service_setup *s, const char *given, const char *point, struct child_news *news)
 {
     SCOPED_TEXT name = point_directory(given), path = str_printf("%s/%s", s->root, name);
     SCOPED_TEXT staged = str_printf("%s/" SERVICE_STAGING "/%s", s->root, name);
     if (access(path, F_OK) != 0) rename(staged, path);
     const int fd = open(path, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-    if (fd < 0) return job_give_cause(news, "the volume has no directory %s for the mount point %s", name, given);
+    if (fd < 0) return child_give_cause(news, "the volume has no directory %s for the mount point %s", name, given);
     SCOPED_TEXT source = str_printf("/proc/self/fd/%d", fd);
     const int err = mount(source, point, NULL, MS_BIND, NULL) == 0 ? 0 : -errno;
     close(fd);
-    return err ? job_give_cause(news, "%s cannot be mounted: %s", point, err_text(err)) : EXIT_OK;
+    return err ? child_give_cause(news, "%s cannot be mounted: %s", point, err_text(err)) : EXIT_OK;
 }
 
-int job_prepare_points(const struct service_setup *s, struct job_news *news)
+int child_prepare_points(const struct service_setup *s, struct child_news *news)
 {
     SCOPED_UNITS given = settings_points(&s->settings);
     int code = EXIT_OK;
     if (volume_has(s, SERVICE_FILLING_MARK))
-        return job_give_cause(news, "`quorumfs service add` has not finished copying the data");
+        return child_give_cause(news, "`quorumfs service add` has not finished copying the data");
     if (s->points.n == 1 && volume_has(s, SERVICE_STAGING))
-        return job_give_cause(news, "`quorumfs service add` has begun to give the volume several mount points");
+        return child_give_cause(news, "`quorumfs service add` has begun to give the volume several mount points");
     for (size_t i = 0; !code && s->points.n > 1 && i < s->points.n; i++)
         code = bind_directory(s, given.v[i], s->points.v[i], news);
     return code;
 }
 
-int job_unmount(const struct service_setup *s, struct job_news *news)
+int child_unmount(const struct service_setup *s, struct child_news *news)
 {
     const struct runtime_file pidfile = runtime_file(s, "mount.pid");
     const bool is_own = runtime_has(s, "mounted");
@@ -176,7 +176,7 @@ static struct unit_list begin_stop(const struct service_setup *s)
     struct unit_list units = {0};
     struct service_units now = {0};
     unlink(runtime_file(s, "held").path);
-    job_load_units(s, &units);
+    child_load_units(s, &units);
     roles_find_tied(&now, s->name, "");
     unit_list_join(&units, &now.all);
     unit_list_add(&units, units_target(s->name).text);
@@ -193,7 +193,7 @@ static void kill_units(const struct service_setup *s, const struct unit_list *un
 }
 
 /* Somebody else's start cancels a stop. A unit with KillMode=process leaves its other processes running. */
-int job_stop(const struct service_setup *s, struct job_news *news)
+int child_stop(const struct service_setup *s, struct child_news *news)
 {
     SCOPED_UNITS units = begin_stop(s);
     for (unsigned tries = 0; tries < STOP_TRIES && !are_down(&units); tries++) units_control("stop", &units);
@@ -203,13 +203,13 @@ int job_stop(const struct service_setup *s, struct job_news *news)
 
 /* The first request keeps systemd from restarting the units. Nothing waits for it before they are dead and thawed,
  * because it may hang on a frozen group. The later kills end stop commands that hang. */
-int job_kill(const struct service_setup *s, struct job_news *news)
+int child_kill(const struct service_setup *s, struct child_news *news)
 {
     unlink(runtime_file(s, "held").path);
-    job_apply(s, GROUPS_FREEZE);
+    child_apply(s, GROUPS_FREEZE);
     unit_request_stop(units_target(s->name).text);
-    job_apply(s, GROUPS_KILL);
-    job_apply(s, GROUPS_THAW);
+    child_apply(s, GROUPS_KILL);
+    child_apply(s, GROUPS_THAW);
     SCOPED_UNITS units = begin_stop(s);
     for (unsigned tries = 0; tries < STOP_TRIES && !are_down(&units); tries++) {
         units_try("stop --no-block", &units);

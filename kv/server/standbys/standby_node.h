@@ -1,6 +1,6 @@
-/* standby.h - a node's part in the transfers between two clusters (kv/proto/standby.h). */
-#ifndef QFS_KV_SERVER_STANDBY_H
-#define QFS_KV_SERVER_STANDBY_H
+/* standby_node.h - a node's part in the transfers between two clusters (kv/proto/standby.h). */
+#ifndef QFS_KV_SERVER_STANDBY_NODE_H
+#define QFS_KV_SERVER_STANDBY_NODE_H
 
 #include "kv/server/server.h"
 

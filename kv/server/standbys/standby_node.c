@@ -1,5 +1,5 @@
-/* standby.c - see standby.h. */
-#include "kv/server/standbys/standby.h"
+/* standby_node.c - see standby_node.h. */
+#include "kv/server/standbys/standby_node.h"
 
 #include "base/format.h"
 #include "kv/server/space/lost.h"
@@ -7,7 +7,7 @@
 #include "kv/status.h"
 #include "kv/store/space/bands.h"
 #include "kv/store/identities/ownership.h"
-#include "kv/store/standbys/standby.h"
+#include "kv/store/standbys/standby_exec.h"
 
 bool kv__standby_permits(const struct kv__store *st, const struct identity *caller, const struct kv_op *op)
 {

@@ -1,6 +1,6 @@
-/* standby.h - the options that `quorumfs standby` and `quorumfs init --standby` share. */
-#ifndef QFS_CLI_SETUP_STANDBY_H
-#define QFS_CLI_SETUP_STANDBY_H
+/* standby_options.h - the options that `quorumfs standby` and `quorumfs init --standby` share. */
+#ifndef QFS_CLI_SETUP_STANDBY_OPTIONS_H
+#define QFS_CLI_SETUP_STANDBY_OPTIONS_H
 
 #include "admin/standby/commands.h"
 #include "cli/options.h"

@@ -1,5 +1,5 @@
-/* standby.c - see standby.h. */
-#include "admin/monitor/standby.h"
+/* standby_lag.c - see standby_lag.h. */
+#include "admin/monitor/standby_lag.h"
 
 #include <stdlib.h>
 

@@ -1,11 +1,11 @@
-/* standby.h - standbys in the replicated store (kv/proto/standby.h). Their rows are in site.h. */
-#ifndef QFS_KV_STORE_STANDBY_H
-#define QFS_KV_STORE_STANDBY_H
+/* standby_exec.h - standbys in the replicated store (kv/proto/standby.h). Their rows are in site.h. */
+#ifndef QFS_KV_STORE_STANDBY_EXEC_H
+#define QFS_KV_STORE_STANDBY_EXEC_H
 
 #include "kv/store/query.h"
 #include "kv/store/standbys/site.h"
 
-/* ---- standby.c: the role of this cluster ---- */
+/* ---- standby_exec.c: the role of this cluster ---- */
 
 /* Returns -EROFS or QE_STANDBY for a change that the cluster's role does not allow, and otherwise 0. */
 int kv__site_refusal(const struct kv__store *st, const struct kv_op *op);

@@ -1,9 +1,9 @@
-/* trial.c - see trial.h.
+/* rehearsal.c - see rehearsal.h.
  *
  * Only the leader knows which mounts respond, so the store leaves orphans out of quotas. Near a limit, the leader
  * tries the change on its own state, with the orphans of responsive mounts counted. Changes in flight can therefore
  * exceed the bound on open files, but concurrent writers never get a false EDQUOT. */
-#include "kv/store/space/trial.h"
+#include "kv/store/space/rehearsal.h"
 
 #include "kv/store/txn.h"
 #include "kv/store/identities/confine.h"
@@ -46,7 +46,7 @@ static int try_as_current(struct kv__store *st, const struct kv_op *op)
     return op->code == KV_TXN ? try_transaction(st, op->data) : try_plain(st, op, op->data.p);
 }
 
-int kv__trial(struct kv__store *st, uint64_t session, const struct kv_op *op)
+int kv__rehearse(struct kv__store *st, uint64_t session, const struct kv_op *op)
 {
     check(!st->record && !st->cur.id && kv__op_info(op->code)->space != KV_SPACE_NEVER);
     const struct fs fs = st->fs;

@@ -1,9 +1,9 @@
-/* standby.h (public) - keeps a standby cluster up to date with its source, as a client of both. See docs/STANDBY.md.
+/* transfer.h - keeps a standby cluster up to date with its source, as a client of both. See docs/STANDBY.md.
  *
  * All progress is recorded in the two clusters, so a transfer continues after any failure, in this process or another.
  * The functions block by running the caller's event loops, which in the simulator are two simulated worlds. */
-#ifndef QFS_STANDBY_H
-#define QFS_STANDBY_H
+#ifndef QFS_TRANSFER_H
+#define QFS_TRANSFER_H
 
 #include "kv/proto/standby.h"
 #include "kv/waiter.h"
