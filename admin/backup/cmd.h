@@ -4,6 +4,7 @@
 
 #include "admin/backup/backup.h"
 #include "base/scoped.h"
+#include "kv/client/request.h"
 #include "kv/path.h"
 
 /* Formats a path in a message. The limit leaves room for the cause. */

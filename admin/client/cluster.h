@@ -6,8 +6,8 @@
 
 #include "base/address.h"
 #include "io/io.h"
+#include "kv/client/request.h"
 #include "kv/space/safety.h"
-#include "kv/waiter.h"
 #include "util/number.h"
 #include "util/pidfile.h"
 

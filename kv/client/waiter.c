@@ -1,5 +1,5 @@
-/* waiter.c - see kv/waiter.h. */
-#include "kv/waiter.h"
+/* waiter.c - see kv/waiter.h and request.h. */
+#include "kv/client/request.h"
 
 #include "base/format.h"
 #include "kv/client/client.h"

@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 
 #include "mount/cache/kept.h"
+#include "kv/client/request.h"
 #include "kv/proto/entries.h"
 #include "kv/proto/kept.h"
 #include "kv/proto/quota.h"

@@ -5,8 +5,8 @@
 #ifndef QFS_TRANSFER_H
 #define QFS_TRANSFER_H
 
+#include "kv/client/request.h"
 #include "kv/proto/standby.h"
-#include "kv/waiter.h"
 
 /* One of the two clusters. Each has an event loop of its own, because each needs its own TLS identity. */
 struct standby_site {
