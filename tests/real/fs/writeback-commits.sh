@@ -9,7 +9,7 @@ mkdir a b plain
 q mount -o writeback --pidfile a.pid --log a.log "$D" a
 cc -shared -fPIC -o kernel.so "$TOP/tests/real/fs/syncfs_kernel.c"
 export SYNCFS_ACCEPTED=$WORK/accepted
-LD_PRELOAD=$WORK/kernel.so q mount "$D" plain
+LD_PRELOAD=$WORK/kernel.so q mount -o nowriteback "$D" plain
 refute test -e accepted
 LD_PRELOAD=$WORK/kernel.so q mount -o writeback "$D" b
 [ -e accepted ] || die "the mount has not asked for SYNCFS"
