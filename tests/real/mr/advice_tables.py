@@ -56,6 +56,9 @@ FORMAT_ROWS = [
     (ALL, "t / 2024053108", "--by day:t", "give --type NAME=time:%Y%m%d%H", "+--type t=time:%Y%m%d%H",
      "2024-05-31\t1\n"),
     (ALL, "t / 2024053108", "--by day:t", "NAME=time:%s for seconds", "+--type t=time:%s", "2034-02-20\t1\n"),
+    (ALL, "t / 2024-05-31T23:00 / 2024-06-01T01:00", "--type t=time:%FT%R@Europe/Berlin --where t>=2024-06-01 "
+     "--compute count", "write 2024-06-01T00:00:00+02:00 for the first",
+     "--type t=time:%FT%R@Europe/Berlin --where t>=2024-06-01T00:00:00+02:00 --compute count", "1\n"),
     (ALL, "t / 0", "--by day:t", "NAME=time:%s for seconds", "+--type t=time:%s", "1970-01-01\t1\n"),
     (ALL, "t / 0", "--by day:t", "name a placeholder with --missing", "+--missing t=0", "\t1\n"),
     (ALL, "t / 1600000000 / 1717143300", "--columns t --where t>=20240531", "write the condition with a date",
