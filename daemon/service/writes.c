@@ -16,8 +16,10 @@
 #include "util/file.h"
 #include "util/mounts.h"
 #include "util/now.h"
+#include "util/pidfile.h"
 
-enum { ROUND_MS = 1000, SCAN_ROUNDS = 60, LAST_ROUNDS = 3, CLOSED_MAX = 64, EVENTS_MAX = 128, FILE_MODE = 0600 };
+enum { ROUND_MS = 1000, COLLECT_MS = 200, SCAN_ROUNDS = 60, LAST_ROUNDS = 3 };
+enum { CLOSED_MAX = 64, EVENTS_MAX = 128, FILE_MODE = 0600 };
 
 /* A closed file is judged in the next round, because it may be about to be renamed or deleted. */
 struct closed_files {
@@ -42,31 +44,38 @@ static char *name_of(int fd, const struct unit_list *settled)
     return outside_follow(settled, AT_FDCWD, link);
 }
 
-/* The process comes first, because it may be ending. */
-static void read_events(const struct service_setup *s, int events, const struct unit_list *settled,
+/* The process is examined first, because it may be ending. Returns whether only other programs have had events, and
+ * none is left. */
+static bool read_events(const struct service_setup *s, int events, const struct unit_list *settled,
                         struct closed_files *closed)
 {
     struct fanotify_event_metadata batch[EVENTS_MAX];
     SCOPED_UNITS units = {0};
-    const ssize_t length = read(events, batch, sizeof batch);
-    child_load_units(s, &units);
-    for (ssize_t i = 0; i < length / (ssize_t)sizeof *batch; i++) {
-        const bool counts = closed->n < CLOSED_MAX && groups_contain(&units, batch[i].pid);
-        SCOPED_TEXT file = counts ? name_of(batch[i].fd, settled) : NULL;
+    const ssize_t count = read(events, batch, sizeof batch) / (ssize_t)sizeof *batch;
+    bool is_own = false, has_own = false;
+    for (ssize_t i = 0; i < count; i++) {
+        const pid_t pid = batch[i].pid;
+        if (pid && !units.n) child_load_units(s, &units);
+        if (!i || pid != batch[i - 1].pid) is_own = pid && groups_contain(&units, pid);
+        has_own |= is_own;
+        SCOPED_TEXT file = is_own && closed->n < CLOSED_MAX ? name_of(batch[i].fd, settled) : NULL;
         if (file)
             closed->fds[closed->n++] = batch[i].fd;
         else
             close(batch[i].fd);
     }
+    return !has_own && count < EVENTS_MAX;
 }
 
+/* The events of a busy machine are collected, because a wake-up for each would cost more than the idle service. */
 static struct closed_files listen_for_round(const struct service_setup *s, int events, const struct unit_list *settled)
 {
     struct closed_files closed = {0};
     const uint64_t end = now_ns(CLOCK_MONOTONIC) / NS_PER_MS + ROUND_MS;
     for (uint64_t now; (now = now_ns(CLOCK_MONOTONIC) / NS_PER_MS) < end;)
-        if (poll(&(struct pollfd){.fd = events, .events = POLLIN}, 1, (int)(end - now)) > 0)
-            read_events(s, events, settled, &closed);
+        if (poll(&(struct pollfd){.fd = events, .events = POLLIN}, 1, (int)(end - now)) > 0 &&
+            read_events(s, events, settled, &closed))
+            pause_ms(COLLECT_MS);
     return closed;
 }
 
