@@ -4,20 +4,19 @@
 # shellcheck disable=SC2016 # The scripts for `on` are expanded on the machines.
 # shellcheck source=tests/real/lib/services.sh
 . "$TOP/tests/real/lib/services.sh"
-# The server runs each line that it gets, as a change of its configuration would make it do.
+# The server runs each script that it gets, as a change of its configuration would make it do.
 cat >server <<'SCRIPT'
-exec 9<>/run/orders
 trap '[ ! -d /srv/saved ] || { echo keys >/srv/saved/dump; sleep 1; }; exit' TERM
-while :; do if read -rt 0.2 -u 9 line; then eval "$line"; touch /run/done; fi; done
+while sleep 0.2; do if [ -e /run/order ]; then . /run/order; rm /run/order; fi; done
 SCRIPT
 unit app.service '[Service]' "ExecStart=bash $WORK/server" KillMode=mixed
 does() {
-    on "$1" "rm -f /run/done; echo '$2' >/run/orders"
-    until_ok 20 on "$1" "test -e /run/done"
+    on "$1" "echo '$2' >/run/order.new; mv /run/order.new /run/order"
+    until_ok 20 on "$1" "test ! -e /run/order"
 }
 for n in 1 2; do
     start_manager $n
-    on $n "mount -t tmpfs tmpfs /var/log; mkfifo /run/orders; mkdir /srv/{app,uploads,work,other}"
+    on $n "mount -t tmpfs tmpfs /var/log; mkdir /srv/{app,uploads,work,other}"
 done
 on 1 "echo first >/srv/app/table"
 
