@@ -26,6 +26,8 @@
 #include "util/syscalls.h"
 
 #define COVER_SOURCE "quorumfs-elsewhere"
+#define COVER_FLAGS  (MS_NOSUID | MS_NODEV | MS_NOEXEC)
+#define DPKG_LISTS   "/var/lib/dpkg/info"
 
 /* A copy of the parent's mount lacks the mounts below it. Only a privileged process can make one. */
 static int open_local(const char *point)
@@ -149,11 +151,43 @@ enum bare_point_top bare_point_top(const char *point)
     return top;
 }
 
+static void allow_inodes(const char *point, uint64_t count)
+{
+    SCOPED_TEXT options = str_printf("nr_inodes=%ju", (uintmax_t)count);
+    mount(NULL, point, NULL, MS_REMOUNT | COVER_FLAGS, options);
+}
+
+/* Gives the cover an empty file or directory, and leaves it no inode to spare. */
+static void add_to_cover(const char *point, const char *path, bool is_directory)
+{
+    struct statvfs before;
+    if (!path_is_within(path, point) || access(path, F_OK) == 0 || statvfs(point, &before) != 0) return;
+    allow_inodes(point, before.f_files + 1);
+    if ((is_directory ? mkdir(path, 0755) : mknod(path, S_IFREG, 0)) != 0) allow_inodes(point, before.f_files);
+}
+
+/* dpkg cannot unpack a package without its directories, and nginx-common would create its page again. */
+static void add_packaged_directories(const char *point, int hidden)
+{
+    LISTING(lists, DPKG_LISTS);
+    struct stat st;
+    while (listing_next(&lists)) {
+        if (fnmatch("*.list", lists.name, 0) != 0) continue;
+        SCOPED_TEXT list = str_printf(DPKG_LISTS "/%s", lists.name), text = file_read_text(list);
+        for (char *rest = text && strstr(text, point) ? text : NULL, *path; (path = strsep(&rest, "\n"));) {
+            if (!path_is_within(path, point) || !path[strlen(point)]) continue;
+            if (fstatat(hidden, path + strlen(point) + 1, &st, 0) != 0 || S_ISDIR(st.st_mode))
+                add_to_cover(point, path, true);
+        }
+    }
+    add_to_cover(point, "/var/www/html", true);
+    add_to_cover(point, "/var/www/html/index.nginx-debian.html", false);
+}
+
 /* The cover has no inode to spare. Unlike a read-only one, it lets a package's script set its owner and mode. The
  * scripts of MariaDB also demand free space, and replace each empty file debian-VERSION.flag, so it has those files. */
 static int cover(const char *point)
 {
-    const unsigned long flags = MS_NOSUID | MS_NODEV | MS_NOEXEC;
     const enum bare_point_top top = bare_point_top(point);
     struct stat st;
     if (top == TOP_QUORUMFS) return 0;
@@ -163,13 +197,12 @@ static int cover(const char *point)
     LISTING_AT(files, hidden, ".", 0);
     if (hidden >= 0) close(hidden);
     SCOPED_TEXT first = str_printf("nr_inodes=1,mode=%o,uid=%u,gid=%u", st.st_mode & ALLPERMS, st.st_uid, st.st_gid);
-    if (top == TOP_OTHER && mount(COVER_SOURCE, point, "tmpfs", flags, first) != 0) return -errno;
-    mount(NULL, point, NULL, MS_REMOUNT | flags, "size=1g");
-    for (unsigned inodes = 1; listing_next(&files);) {
-        if (fnmatch("debian-*.flag", files.name, 0) != 0) continue;
-        SCOPED_TEXT options = str_printf("nr_inodes=%u", ++inodes), path = str_printf("%s/%s", point, files.name);
-        mount(NULL, point, NULL, MS_REMOUNT | flags, options);
-        mknod(path, S_IFREG, 0);
+    if (top == TOP_OTHER && mount(COVER_SOURCE, point, "tmpfs", COVER_FLAGS, first) != 0) return -errno;
+    mount(NULL, point, NULL, MS_REMOUNT | COVER_FLAGS, "size=1g");
+    add_packaged_directories(point, files.fd);
+    while (listing_next(&files)) {
+        SCOPED_TEXT path = str_printf("%s/%s", point, files.name);
+        if (fnmatch("debian-*.flag", files.name, 0) == 0) add_to_cover(point, path, false);
     }
     return 0;
 }
