@@ -76,7 +76,7 @@ A service is a set of systemd units that run on whichever machine has their volu
 
 *service drain* _HOST_ [*--undo*]
 	Move all services off that machine, and keep them from it until *--undo*, also through reboots. The command changes
-	nothing if no other machine could take one of them.
+	nothing if no other machine could take one of them, and undoes the drain if all fail to start one.
 
 *--wait* _TIME_
 	How long a command waits for the units. The default is 10m. If the time runs out, the cluster

@@ -144,6 +144,23 @@ json_t *services_json(const struct cluster_facts *f)
     return list;
 }
 
+/* The machine that runs a service supplies a missing description only if it has the role admin. */
+static void check_comparison(struct problems *list, const struct kv_service *s, const char *path)
+{
+    if (!s->has_details || s->count < 2 || s->is_revised) return;
+    for (const struct kv_service_machine *m = s->machines; m < s->machines + s->count; m++) {
+        if (!m->session || m->has_details) continue;
+        SCOPED_TEXT cause = str_printf("%s lacks release 0.15.0", service_words(m->host).text);
+        PROBLEM_ADD(list, SERVICE_UNCOMPARED, .kind = "volume", .name = path, .detail = cause,
+                    .remedy = REMEDY_UPGRADE_CONTENDER);
+        return;
+    }
+    if (s->description.settings.n) return;
+    PROBLEM_ADD(list, SERVICE_UNCOMPARED, .kind = "volume", .name = path, .detail = "it has no description",
+                .amount = service_words(kv_service_runner(s)->host).text,
+                .advice = text_word(service_words(s->name).text).text);
+}
+
 static void check_machines(struct problems *list, const struct kv_service *s, const char *path)
 {
     const struct kv_service_machine *runner = kv_service_runner(s);
@@ -162,6 +179,7 @@ static void check_machines(struct problems *list, const struct kv_service *s, co
                     .advice = text_word(service_words(s->name).text).text);
     if (!runner || kv_service_state(s) != KV_SERVICE_RUNNING) return;
     const struct member_words host = service_words(runner->host);
+    check_comparison(list, s, path);
     if (runner->fault.n)
         PROBLEM_ADD(list, SERVICE_UNREACHABLE, .kind = "volume", .name = path, .amount = host.text,
                     .detail = service_words(runner->fault).text);

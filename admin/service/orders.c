@@ -414,6 +414,14 @@ static int await_handover(struct orders *o, uint64_t volume, uint64_t machine, b
     return code;
 }
 
+/* All machines that could take the service have failed, so the drain would keep it down. */
+static bool is_stranded(const struct kv_service *s)
+{
+    bool has_drained = false;
+    for (unsigned i = 0; i < s->count; i++) has_drained |= s->machines[i].is_drained;
+    return has_drained && kv_service_is_missing(s) && is_hopeless(s, true);
+}
+
 int orders_drain(struct orders *o, const char *host, bool undoes)
 {
     SCOPED_BUF all = {0};
@@ -438,6 +446,7 @@ int orders_drain(struct orders *o, const char *host, bool undoes)
     /* The machine may have taken a service since the first listing. */
     for (struct reader in = reader_of(buf_slice(&all)); !code && !undoes && kv_service_next(&in, &s);)
         if ((m = machine_on(&s, host))) code = await_handover(o, s.volume, m->id, kv_machine_is_active(m));
+    if (code && !undoes && is_stranded(&o->service)) orders_drain(o, host, true);
     if (!code) printf(undoes ? "%s takes services again\n" : "%s is drained\n", shown.text);
     return code;
 }

@@ -73,24 +73,6 @@ static int name_unit(const char *given, struct unit_list *named)
     return EXIT_OK;
 }
 
-/* `systemctl disable` would also remove the unit's aliases, and a unit file that is a link. */
-bool plan_starts_at_boot(const struct service_plan *p, const char *unit, bool disables)
-{
-    bool is_enabled = false;
-    LISTING(directories, UNIT_DIRECTORY);
-    while (listing_next(&directories)) {
-        const char *name = directories.name;
-        SCOPED_TEXT link = str_printf("%s/%s", name, unit);
-        if ((!unit_is(name, ".target.wants") && !unit_is(name, ".target.requires")) || strstr(name, "quorumfs-volume@"))
-            continue;
-        SCOPED_TEXT target = str_printf("%.*s", (int)(strrchr(name, '.') - name), name);
-        if (unit_list_has(&p->units.all, target)) continue;
-        is_enabled |= faccessat(directories.fd, link, F_OK, AT_SYMLINK_NOFOLLOW) == 0;
-        if (disables) unlinkat(directories.fd, link, 0);
-    }
-    return is_enabled;
-}
-
 /* The units that start so far. Those of a description must exist here. */
 static int find_kept_units(const struct service_plan *p, struct unit_list *kept)
 {
@@ -127,13 +109,15 @@ static int choose_units(struct service_plan *p)
         const char *unit = u->all.v[i];
         const bool is_triggered = roles_trigger_of(u, unit) >= 0;
         const bool is_pulled = i >= u->tied && u->roles[i] == UNIT_STARTED;
-        const bool is_enabled = takes_named && !is_pulled && plan_starts_at_boot(p, unit, false);
+        const bool is_enabled = takes_named && !is_pulled && roles_starts_at_boot(u, unit, false);
         if (!unit_list_has(&kept, unit) && !is_enabled && (i >= u->tied || is_triggered)) continue;
         unit_list_add(&tied, unit);
         if (u->roles[i] == UNIT_TRIGGERED) unit_list_add(&starts, unit);
     }
     settings_set_list(&p->settings, SERVICE_STARTS, &starts);
-    return roles_find(&p->units, &tied, p->settings.v[SERVICE_STARTS]) ? EXIT_OK : EXIT_FAILED;
+    if (!roles_find(&p->units, &tied, p->settings.v[SERVICE_STARTS])) return EXIT_FAILED;
+    roles_start_enabled(&p->units);
+    return EXIT_OK;
 }
 
 /* A socket with Accept=yes starts an instance of a template for each connection. */
@@ -387,6 +371,7 @@ static int compare(struct service_plan *p)
 {
     const struct kv_service_description wanted = p->wanted, own = p->own;
     SCOPED_BUF difference = {0};
+    p->defines |= p->request->replaces && !p->orders->service.is_standby;
     if (!wanted.settings.n) return EXIT_OK;
     const bool changes =
         kv_service_lacking(wanted.settings, own.settings).n || kv_service_lacking(own.settings, wanted.settings).n;

@@ -38,7 +38,4 @@ struct service_plan {
 int plan_make(struct service_plan *p);
 void plan_free(struct service_plan *p);
 
-/* Returns whether a unit starts at boot, and not with a target of the service. With `disables`, that ends. */
-bool plan_starts_at_boot(const struct service_plan *p, const char *unit, bool disables);
-
 #endif

@@ -1,6 +1,7 @@
 /* roles.c - see roles.h. */
 #include "admin/service/roles.h"
 
+#include <fcntl.h>
 #include <glob.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -13,8 +14,7 @@
 
 #define PROPERTIES                                                                                                     \
     "ConsistsOf,BoundBy,Triggers,Wants,Requires,BindsTo,PartOf,Accept,User,Group,DynamicUser,StateDirectory,Type,"     \
-    "Restart,"                                                                                                         \
-    "RemainAfterExit,RuntimeMaxUSec,RequiresMountsFor,ReadWritePaths,BindPaths,FragmentPath"
+    "Restart,RemainAfterExit,RuntimeMaxUSec,RequiresMountsFor,ReadWritePaths,BindPaths,FragmentPath,LoadState"
 
 enum { DIRECTORY_MODE = 0755, FILE_MODE = 0644 };
 
@@ -93,6 +93,14 @@ static bool add_nested_targets(struct service_units *u, size_t target)
     return true;
 }
 
+/* A timer such as pg_dump@15-main.timer is enabled for a server, and would otherwise stay behind when that moves. */
+static void add_timers(struct service_units *u, size_t unit)
+{
+    SCOPED_UNITS wanted = units_words(u->shown, unit, "Wants Requires");
+    for (size_t i = 0; i < wanted.n; i++)
+        if (unit_is(wanted.v[i], ".timer")) unit_list_add(&u->all, wanted.v[i]);
+}
+
 bool roles_find(struct service_units *u, const struct unit_list *tied, const char *starts)
 {
     roles_free(u);
@@ -105,6 +113,7 @@ bool roles_find(struct service_units *u, const struct unit_list *tied, const cha
         for (const size_t asked = u->all.n; known < asked; known++) {
             SCOPED_UNITS related = units_words(u->shown, known, "ConsistsOf BoundBy Triggers");
             unit_list_join(&u->all, &related);
+            if (unit_is(u->all.v[known], ".service")) add_timers(u, known);
             if (unit_is(u->all.v[known], ".target") && !add_nested_targets(u, known)) return false;
         }
     }
@@ -112,12 +121,41 @@ bool roles_find(struct service_units *u, const struct unit_list *tied, const cha
     return true;
 }
 
+/* `systemctl disable` would also remove the unit's aliases, and a unit file that is a link. */
+bool roles_starts_at_boot(const struct service_units *u, const char *unit, bool disables)
+{
+    bool is_enabled = false;
+    LISTING(directories, UNIT_DIRECTORY);
+    while (listing_next(&directories)) {
+        const char *name = directories.name;
+        SCOPED_TEXT link = str_printf("%s/%s", name, unit);
+        if ((!unit_is(name, ".target.wants") && !unit_is(name, ".target.requires")) || strstr(name, "quorumfs-volume@"))
+            continue;
+        SCOPED_TEXT target = str_printf("%.*s", (int)(strrchr(name, '.') - name), name);
+        if (unit_list_has(&u->all, target)) continue;
+        is_enabled |= faccessat(directories.fd, link, F_OK, AT_SYMLINK_NOFOLLOW) == 0;
+        if (disables) unlinkat(directories.fd, link, 0);
+    }
+    return is_enabled;
+}
+
+void roles_start_enabled(struct service_units *u)
+{
+    for (size_t i = u->tied; i < u->all.n; i++) {
+        if (!roles_starts_at_boot(u, u->all.v[i], false)) continue;
+        u->roles[i] = UNIT_STARTED;
+        start_with(u, i);
+    }
+}
+
 bool roles_find_tied(struct service_units *u, const char *name, const char *starts)
 {
     struct unit_name target = units_target(name);
     SCOPED_TEXT shown = units_show(&(struct unit_list){(char *[]){target.text}, 1}, "Wants,Requires");
     SCOPED_UNITS tied = units_words(shown, 0, "Wants Requires");
-    return shown && roles_find(u, &tied, starts);
+    if (!shown || !roles_find(u, &tied, starts)) return false;
+    roles_start_enabled(u);
+    return true;
 }
 
 void roles_free(struct service_units *u)
@@ -177,7 +215,9 @@ int roles_bind(const struct service_units *u, const char *name, const char *dire
     int written = 0;
     for (size_t i = 0; i < u->all.n; i++) {
         const char *unit = u->all.v[i];
-        const int own = u->roles[i] == UNIT_CONNECTION ? 0 : bind_unit(unit, name, directory);
+        /* A boot would start an enabled part before the contender could bind it again. */
+        const char *place = i >= u->tied && roles_starts_at_boot(u, unit, false) ? UNIT_DIRECTORY : directory;
+        const int own = u->roles[i] == UNIT_CONNECTION ? 0 : bind_unit(unit, name, place);
         const bool accepts = units_have(u->shown, i, "Accept", "yes");
         const int connections = accepts ? bind_unit(units_connection(unit, "").text, name, directory) : 0;
         if (own < 0 || connections < 0) return own < 0 ? own : connections;
@@ -206,7 +246,12 @@ int roles_generate(const char *directory)
     return code;
 }
 
-/* systemd forgets the result of a run as soon as it restarts the unit. RuntimeMaxSec= ends a run with a timeout. */
+/* systemd forgets the result of a run as soon as it restarts the unit. RuntimeMaxSec= ends a run with a timeout, which
+ * is no failure if the start has succeeded. */
+#define COUNT_FAILURES                                                                                                 \
+    "[Service]\nExecStopPost=-+/bin/sh -c 'case $$SERVICE_RESULT$$(cat \"$$0.up\" 2>/dev/null; rm -f \"$$0.up\") in "  \
+    "success*|timeoutup) ;; *) echo >>\"$$0\" ;; esac' %1$s\n"
+#define MARK_STARTS "ExecStartPost=-+/bin/sh -c 'echo up >\"$$0.up\"' %1$s\n"
 int roles_count_failures(const struct service_units *u, const char *name)
 {
     SCOPED_BUF escaped = {0};
@@ -217,10 +262,9 @@ int roles_count_failures(const struct service_units *u, const char *name)
         if (u->roles[i] != UNIT_STARTED || !unit_is(unit, ".service") || units_have(u->shown, i, "Restart", "no"))
             continue;
         SCOPED_TEXT path = drop_in(RUNTIME_UNIT_DIRECTORY, unit, name, "-failures");
-        SCOPED_TEXT text = str_printf("[Service]\nExecStopPost=-+/bin/sh -c 'case $$SERVICE_RESULT in success%s) ;; *) "
-                                      "echo >>\"$$0\" ;; esac' %%t/quorumfs-volume/%s/failures-%%n\n",
-                                      units_have(u->shown, i, "RuntimeMaxUSec", "infinity") ? "" : "|timeout",
-                                      (const char *)escaped.p);
+        SCOPED_TEXT file = str_printf("%%t/quorumfs-volume/%s/failures-%%n", (const char *)escaped.p);
+        SCOPED_TEXT text = str_printf(
+            units_have(u->shown, i, "RuntimeMaxUSec", "infinity") ? COUNT_FAILURES : COUNT_FAILURES MARK_STARTS, file);
         const int result = put_file(path, text);
         if (result < 0) return result;
         written += result;

@@ -1,7 +1,8 @@
 /* roles.h - finds the units of a service, gives each its role, and binds them to the service's target.
  *
  * A unit is *tied* if quorumfs-volume@NAME.target wants it. The other units of the service are those that are part of
- * one of its units, are bound to it or are triggered by it, and the targets that one of its targets wants. */
+ * one of its units, are bound to it or are triggered by it, the timers that one of them wants, and the targets that one
+ * of its targets wants. */
 #ifndef QFS_ADMIN_SERVICE_ROLES_H
 #define QFS_ADMIN_SERVICE_ROLES_H
 
@@ -30,7 +31,11 @@ struct unit_list roles_services(void);
 
 /* Replaces the contents of `u`. `starts` is as for roles_assign(). Returns false if systemd does not reply. */
 bool roles_find(struct service_units *u, const struct unit_list *tied, const char *starts);
-/* The same for the units that are tied now. */
+/* Returns whether a unit starts at boot, and not with a target of the service. With `disables`, that ends. */
+bool roles_starts_at_boot(const struct service_units *u, const char *unit, bool disables);
+/* Gives the role UNIT_STARTED to the parts that start at boot. */
+void roles_start_enabled(struct service_units *u);
+/* Calls roles_find() for the units that are tied now, and then roles_start_enabled(). */
 bool roles_find_tied(struct service_units *u, const char *name, const char *starts);
 void roles_free(struct service_units *u);
 

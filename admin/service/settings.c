@@ -156,7 +156,11 @@ struct kv_service_description settings_describe(const struct service_settings *s
             add_user(&parts, owners.v[i]);
     }
     for (size_t i = 0; i < u->all.n; i++) {
-        if (u->roles[i] < UNIT_TRIGGERED) continue;
+        const int trigger = u->roles[i] == UNIT_TRIGGERED ? roles_trigger_of(u, u->all.v[i]) : -1;
+        /* systemd knows a bound unit, and with it its job, only until it unloads that. */
+        if (u->roles[i] < UNIT_TRIGGERED || (trigger >= 0 && u->roles[trigger] == UNIT_BOUND)) continue;
+        /* A unit that is masked, or whose package is gone, cannot start. */
+        if (!units_have(u->shown, i, "LoadState", "loaded") && !units_have(u->shown, i, "LoadState", "")) continue;
         if (u->roles[i] == UNIT_TRIGGERED)
             add_line(&parts, "triggered", u->all.v[i]);
         else

@@ -114,22 +114,24 @@ static int move_data(const struct service_plan *p, const struct fill *fill)
     return code;
 }
 
-/* A new service can do without a description. It gets one once an admin's machine of this release runs it. */
+/* A new service with one mount point can do without a description. It gets one once an admin's machine runs it. */
 static int describe(const struct service_plan *p)
 {
     const char *name = p->request->name;
     int err = orders_fetch(p->orders, p->settings.v[SERVICE_VOLUME]);
     const bool has_others = p->orders->service.count > 1;
     if (!err) err = orders_describe(p->orders, p->own);
-    if (!p->wanted.settings.n && (err == -EACCES || err == -EOPNOTSUPP || err == -ESRCH)) return EXIT_OK;
+    const bool is_optional = !p->wanted.settings.n && !p->request->replaces && p->points.n == 1;
+    if (is_optional && (err == -EACCES || err == -EOPNOTSUPP || err == -ESRCH)) return EXIT_OK;
     if (err) return orders_fail(p->orders, err, name);
-    if (has_others) notice("the description has changed; run `quorumfs service add %s` on the other machines", name);
+    if (has_others && p->wanted.settings.n)
+        notice("the description has changed; run `quorumfs service add %s` on the other machines", name);
     return EXIT_OK;
 }
 
 static int start_contender(const struct service_plan *p)
 {
-    for (size_t i = 0; i < p->units.all.n; i++) plan_starts_at_boot(p, p->units.all.v[i], true);
+    for (size_t i = 0; i < p->units.tied; i++) roles_starts_at_boot(&p->units, p->units.all.v[i], true);
     return unit_control("enable --quiet --now", units_contender(p->request->name).text) ? EXIT_OK : EXIT_FAILED;
 }
 
@@ -264,6 +266,7 @@ int tie_remove(const char *name)
     if (!code && !units.tied) code = fail(EXIT_FAILED, "this machine has no service '%s'", name);
     if (!code && !unit_control("disable --quiet --now", units_contender(name).text)) code = EXIT_FAILED;
     if (!code) code = withdraw(name, &settings);
+    for (size_t i = 0; !code && i < units.all.n; i++) roles_starts_at_boot(&units, units.all.v[i], true);
     if (!code) untie(name, &units.all);
     if (!code) uncover(&settings, NULL);
     if (!code && !units_control("daemon-reload", NULL)) code = EXIT_FAILED;

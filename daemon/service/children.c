@@ -5,6 +5,7 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/mount.h>
+#include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/statfs.h>
 #include <unistd.h>
@@ -62,6 +63,7 @@ void child_apply(const struct service_setup *s, enum groups_action action)
 int child_check(const struct service_setup *s, struct child_news *news)
 {
     const char *const line[] = {"sh", "-c", s->settings.v[SERVICE_CHECK], NULL};
+    prctl(PR_SET_CHILD_SUBREAPER, 1); /* Its processes can then be found if it takes too long. */
     return subprocess_run(line, &(struct subprocess_options){.output = SUBPROCESS_NULL}) ? EXIT_FAILED : EXIT_OK;
 }
 

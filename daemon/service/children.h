@@ -57,7 +57,7 @@ child_fn child_stop;
 child_fn child_kill;
 /* Binds the units to the target and covers the mount points, so that nothing runs or is written without the volume. */
 child_fn child_guard;
-/* Keeps the description current and new units bound, while child_run() does not. It never returns. */
+/* Keeps the description current and new units bound and stopped, while child_run() does not. It never returns. */
 child_fn child_survey;
 /* Records the files that the units write outside the mount points, and returns a moment after they have ended. */
 child_fn child_record_writes;

@@ -16,6 +16,7 @@
 #include "base/scoped.h"
 #include "daemon/service/children.h"
 #include "daemon/upkeep.h"
+#include "util/descendants.h"
 #include "util/fatal.h"
 #include "util/file.h"
 #include "util/now.h"
@@ -105,8 +106,12 @@ static void free_setup(struct service_setup *s)
 
 /* ---- children ---- */
 
+/* Programs such as timeout and su leave the process group of a check. */
 static void cancel_child(struct child *child)
 {
+    const struct descendants all = child->run == child_check ? descendants_of(child->pid) : (struct descendants){0};
+    for (size_t i = 0; i < all.count; i++) kill(all.pids[i], SIGKILL);
+    free(all.pids);
     if (child->run) {
         kill(-child->pid, SIGKILL);
         subprocess_wait(child->pid);

@@ -85,9 +85,12 @@ int child_survey(const struct service_setup *s, struct child_news *news)
     struct service_units units = {0};
     struct buf text = {0};
     uint64_t surveyed_at = 0;
-    for (int manager = -1;; pause_ms(ROUND_MS))
-        if (needs_survey(units_await(&manager, s->manager_runtime, SURVEY_MS), &surveyed_at))
-            survey(s, news, &units, &text);
+    for (int manager = -1;; pause_ms(ROUND_MS)) {
+        if (!needs_survey(units_await(&manager, s->manager_runtime, SURVEY_MS), &surveyed_at)) continue;
+        survey(s, news, &units, &text);
+        /* `systemctl enable --now` starts a new part before it is bound. */
+        if (units.all.n) units_try("stop --no-block", &units.all);
+    }
 }
 
 /* ---- timers ---- */
@@ -323,7 +326,8 @@ static int start_units(struct watch *w)
     SCOPED_UNITS started = {0};
     for (size_t i = 0; i < w->units.all.n; i++) {
         strikes_of(w, w->units.all.v[i]);
-        if (i < w->units.tied && w->units.roles[i] == UNIT_STARTED) unit_list_add(&started, w->units.all.v[i]);
+        const bool is_own = i < w->units.tied || roles_starts_at_boot(&w->units, w->units.all.v[i], false);
+        if (is_own && w->units.roles[i] == UNIT_STARTED) unit_list_add(&started, w->units.all.v[i]);
     }
     share_stamps(w->setup, &w->units.all, true);
     w->began_at = now_us();

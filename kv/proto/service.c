@@ -60,6 +60,7 @@ static void code_service(struct codec c, struct kv_service *s)
     code_u64(c, s->holder);
     code_u64(c, s->promise_ns);
     if (!s->has_details) return;
+    code_flags(c, &s->is_revised);
     code_description(c, &s->description);
     for (unsigned i = 0; i < s->count; i++) code_machine_details(c, &s->machines[i]);
 }

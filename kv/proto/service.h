@@ -63,6 +63,8 @@ struct kv_service {
     unsigned count; /* 0 if the volume has no service */
     struct kv_service_machine machines[KV_SERVICE_MACHINES_MAX];
     bool has_details;
+    bool
+        is_revised; /* A command or a change of parts has written the description, so it needs machines with details. */
     struct kv_service_description description;
 
     /* Only replies have the rest. */

@@ -22,6 +22,7 @@
 #define CHECKS_MAX   3U               /* that may fail in a row */
 #define RECOVERY_NS  (300 * NS_PER_S) /* for a service that has not passed a check since its start */
 #define HUNG_STOP_NS (20 * NS_PER_S)  /* for the stop after a failed check */
+#define SLOW_STOP_NS (300 * NS_PER_S) /* for any other stop of a service that has a check */
 
 enum phase { WAITING, MOUNTING, CLAIMING, RUNNING, STOPPING, KILLING, UNMOUNTING };
 
@@ -37,7 +38,7 @@ struct symptoms {
     uint64_t started_at; /* when its units were last starting */
     bool has_passed;     /* a check since then */
     unsigned failed_checks;
-    uint64_t kills_at; /* the end of a stop after a failed check, or 0 */
+    uint64_t kills_at; /* the end of the time for a stop, or 0 */
 };
 
 struct contender {
@@ -368,10 +369,7 @@ static enum phase after_running(struct contender *c, const struct contender_mach
     const struct kv_service_machine *successor = kv_service_successor(&c->service, c->config.machine);
     if (successor && m->dead_link && now_of(c) >= c->symptoms->linked_at + LINK_NS)
         return give_up(c, m->dead_link, false, STOPPING);
-    if (leaves_for_check(c, successor)) {
-        c->symptoms->kills_at = now_of(c) + HUNG_STOP_NS;
-        return give_up(c, "its check has failed three times", true, STOPPING);
-    }
+    if (leaves_for_check(c, successor)) return give_up(c, "its check has failed three times", true, STOPPING);
     if (successor && is_drained(c)) return STOPPING;
     if (m->units == CONTENDER_RUNNING) c->has_failed = false;
     return must_leave(c, m) || (has_order && m->units == CONTENDER_PAUSED) ? STOPPING : RUNNING;
@@ -408,6 +406,8 @@ static void enter(struct contender *c, enum phase phase)
     c->phase = phase;
     if (phase == CLAIMING) c->mounted_at = now_of(c);
     if (phase == RUNNING) say(c, "this machine has the volume %s, and runs its service", c->config.path);
+    if (phase == STOPPING && c->config.has_check)
+        c->symptoms->kills_at = now_of(c) + (c->symptoms->failed_checks ? HUNG_STOP_NS : SLOW_STOP_NS);
     if (phase != WAITING) return;
     c->holder = c->promised_until = c->symptoms->kills_at = 0;
     c->is_lost = c->is_frozen = false;

@@ -171,6 +171,7 @@ static void boot(struct machine *m)
                                                             .path = "/apps/db",
                                                             .host = m->host,
                                                             .mount_name = m->mount_name,
+                                                            .has_check = true,
                                                             .log = log_line,
                                                             .arg = m});
 }
@@ -748,6 +749,31 @@ static void test_only_an_admin_changes_the_settings(void **state)
     finish();
 }
 
+/* A contender of 0.14.0 sends no details, and takes no unfinished volume. */
+static bool old_contender_may_take_it(void)
+{
+    struct kv_service service = record();
+    const bool is_able = kv_machine_is_able(kv_service_find(&service, 100));
+    assert_false(service.is_unfinished);
+    assert_int_equal(tool((struct kv_op){.code = KV_SERVICE_LIST, .name = slice_str("/apps/db")}), 0);
+    assert_true(kv_service_decode(buf_slice(&w.data), &service));
+    assert_int_equal(service.is_unfinished, !is_able);
+    return is_able;
+}
+
+static void test_old_contender_takes_only_an_unchanged_service(void **state)
+{
+    for (unsigned by_admin = 0; by_admin < 2; by_admin++) {
+        struct machine *runner = start(23);
+        assert_int_equal(report((struct kv_service_machine){.id = 100}), 0);
+        assert_true(old_contender_may_take_it());
+        if (by_admin) assert_int_equal(set_description("address 2\n", 0), 0);
+        if (!by_admin) upgrade_parts(runner, 1);
+        assert_false(old_contender_may_take_it());
+        finish();
+    }
+}
+
 static void test_cluster_of_previous_release_has_no_details(void **state)
 {
     struct machine *runner = start_at(15, LEVEL_FLOOR);
@@ -790,6 +816,21 @@ static void test_hung_service_is_killed_and_moves_each_time(void **state)
         run_for(2 * CHECK_MS);
         expect_state(KV_SERVICE_RUNNING, MACHINES);
         runner = await_service(runner, 30000);
+        assert_int_equal(totals.kills, kills + 1);
+    }
+    finish();
+}
+
+static void test_move_of_a_hung_service_kills_it(void **state)
+{
+    struct machine *runner = start(24);
+    for (unsigned checks = 0; checks < 2; checks++) {
+        const unsigned kills = totals.kills;
+        run_for(2 * CHECK_MS);
+        runner->is_hung = true;
+        run_for(checks * (CHECK_MS + 1000));
+        assert_int_equal(order(KV_SERVICE_MOVE, next_to(runner)), 0);
+        runner = await_service(runner, checks ? 30000 : 310000);
         assert_int_equal(totals.kills, kills + 1);
     }
     finish();
@@ -874,9 +915,11 @@ int main(void)
         cmocka_unit_test(test_unfinished_add_is_down),
         cmocka_unit_test(test_machine_with_old_parts_does_not_take_over),
         cmocka_unit_test(test_only_an_admin_changes_the_settings),
+        cmocka_unit_test(test_old_contender_takes_only_an_unchanged_service),
         cmocka_unit_test(test_cluster_of_previous_release_has_no_details),
         cmocka_unit_test(test_dead_link_moves_it_only_to_a_better_machine),
         cmocka_unit_test(test_hung_service_is_killed_and_moves_each_time),
+        cmocka_unit_test(test_move_of_a_hung_service_kills_it),
         cmocka_unit_test(test_check_that_fails_everywhere_leaves_it_running),
         cmocka_unit_test(test_outage_is_no_failed_check),
         cmocka_unit_test(test_drain_lasts_until_it_is_undone),

@@ -114,6 +114,7 @@ static void admit(struct kv__store *st, struct kv_service *service, uint64_t mac
     if (service->count || !copy->n) return;
     check(kv_service_decode(buf_slice(copy), &former));
     service->is_stopped = former.is_stopped;
+    service->is_revised = former.is_revised;
     service->description = former.description;
 }
 
@@ -121,8 +122,9 @@ static void admit(struct kv__store *st, struct kv_service *service, uint64_t mac
 static void follow_parts(struct kv_service *service, const struct kv_service_machine *sender)
 {
     const struct slice settings = service->description.settings;
-    if (sender->holder && settings.n && slice_eq(settings, sender->description.settings))
-        service->description.parts = sender->description.parts;
+    if (!sender->holder || !settings.n || !slice_eq(settings, sender->description.settings)) return;
+    service->description.parts = sender->description.parts;
+    service->is_revised = true;
 }
 
 static int report(struct kv__store *st, struct kv_service *service, const struct kv_op *op, struct buf *scratch)
@@ -180,6 +182,7 @@ static int set_description(struct kv_service *service, const struct kv_op *op)
     if (!service->count) return -ESRCH;
     if (op->mode && service->description.settings.n) return -EEXIST;
     service->description = (struct kv_service_description){op->name, op->data};
+    service->is_revised = !op->mode;
     return 0;
 }
 
@@ -230,12 +233,14 @@ static void describe(const struct kv__store *st, const struct kv_service *record
     fs_volume_label(&st->fs, service->volume, &key);
     service->has_details = has_details;
     service->key = buf_slice(&key);
-    service->is_unfinished = volume.unfinished;
+    service->is_unfinished |= volume.unfinished;
     service->is_standby = st->site != KV_SITE_PRIMARY;
     if (kv__session_load(st->map, kv__exclusive_holder(st, service->volume), &holder))
         describe_holder(st, &holder, service);
-    for (unsigned i = 0; i < service->count; i++)
-        if (!is_present(st, &service->machines[i])) service->machines[i].session = 0;
+    for (struct kv_service_machine *m = service->machines; m < service->machines + service->count; m++) {
+        if (!is_present(st, m)) m->session = 0;
+        if (m->session && !m->has_details && service->is_revised) m->difference = slice_str("lacks release 0.15.0");
+    }
     kv_service_encode(service, out);
 }
 
@@ -263,6 +268,8 @@ int kv__services_list(const struct kv__store *st, const struct kv_op *op, struct
     if (op->name.n) {
         struct kv_service service = load(st, volume_around(&st->fs, op->name));
         if (!service.volume) return -ENODEV;
+        /* A contender of 0.14.0 asks in this way. It ignores the description, but takes no unfinished volume. */
+        service.is_unfinished = op->code == KV_SERVICE_LIST && service.is_revised;
         describe(st, &service, op->code == KV_SERVICE_SHOW, &res->data);
     }
     struct fs_volume volume = {.id = op->ino};

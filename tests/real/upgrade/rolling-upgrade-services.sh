@@ -126,7 +126,17 @@ set_up 3 "$WORK/old/quorumfs"
 on 1 "quorumfs service move db --to host3"
 both_progress 3
 expect 1 "0.15.0 on host3" on 1 "quorumfs service drain host3"
+expect 0 "not compared, because host3 lacks release 0.15.0" on 1 "quorumfs status"
 on 1 "quorumfs service move db --to host1"
+both_progress 1
+
+say "it takes no service whose description has changed"
+within_machine 1 "quorumfs service add db --replace"
+expect 1 "nothing was stopped, because host3 lacks release 0.15.0" on 1 "quorumfs service move db --to host3"
+for n in 2 1; do within_machine $n "systemctl stop quorumfs-volume@db"; done
+sleep 6 # It would mount the volume within a second.
+is_stopped 3 db
+for n in 1 2; do within_machine $n "systemctl start quorumfs-volume@db; quorumfs service start db"; done
 both_progress 1
 touch stop
 wait $container || die "a write to the Docker volume has failed"

@@ -120,6 +120,18 @@ static void test_description_gives_another_machine_the_same_settings(void **stat
     roles_free(&u);
 }
 
+static void test_description_omits_the_job_of_a_server_that_is_off(void **state)
+{
+    struct service_units u = units_of("pg.service pg@15.service dump@15.timer dump@15.service", 1,
+                                      "Id=\n\nWants=dump@15.timer\n\nTriggers=dump@15.service\n\nId=\n", "");
+    struct service_settings settings = {0};
+    SCOPED_BUF text = {0};
+    for (unsigned i = 0; i < SERVICE_VARIABLES; i++) settings_set(&settings, i, "");
+    assert_int_equal(settings_describe(&settings, &u, &text).parts.n, 0);
+    settings_free(&settings);
+    expect_roles(u, "sbbt");
+}
+
 static int join_group(void *procs)
 {
     const int fd = open(procs, O_WRONLY);
@@ -189,6 +201,7 @@ int main(void)
         cmocka_unit_test(test_data_is_found_wherever_a_unit_names_it),
         cmocka_unit_test(test_what_each_machine_has_is_no_data),
         cmocka_unit_test(test_description_gives_another_machine_the_same_settings),
+        cmocka_unit_test(test_description_omits_the_job_of_a_server_that_is_off),
         cmocka_unit_test(test_freezing_releases_a_manager_that_starts_a_command),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
