@@ -75,6 +75,7 @@ configured_commands() {
 }
 
 uses() { printf '%s\n' "$running" "$configured" | grep -qE "$1"; }
+has_services() { find /etc/systemd/system -path '*.wants/quorumfs-volume@?*.service' 2>/dev/null | grep -q .; }
 item() { printf '%s\n' "$*" | fold -sw 112 | sed 's/ $//; 1s/^/  - /; 1!s/^/    /'; }
 
 breaks() {
@@ -94,6 +95,12 @@ breaks() {
     if uses 'quorumfs backup '; then item "A backup of an unfinished volume exits with 7."; fi
     if uses 'quorumfs [^;|&]* (--(volume|path|to|from|snapshot|dir|output)|-C)[ =][^;|&]* \1[ =]'; then
         item "An option that names a target is refused with two different values. Run two commands."
+    fi
+    if uses 'quorumfs service add '; then
+        item "\"service add\" refuses data outside the mount points, a daemon that systemd cannot watch, and a machine that differs."
+    fi
+    if has_services; then
+        item "A machine that differs from the one that runs a service no longer takes it. Check \"quorumfs status\" afterwards."
     fi
 }
 

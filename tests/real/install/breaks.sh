@@ -50,6 +50,7 @@ done <<'END'
 /usr/local/bin/prune|quorumfs snapshot delete --all --volume db|A destructive command
 /usr/local/bin/save|quorumfs backup --path /db db.tar|A backup of an unfinished
 /usr/local/bin/save|quorumfs snapshot create --volume /a --volume /b|An option that names a target
+/usr/local/bin/deploy|quorumfs service add db postgresql|"service add" refuses data
 END
 echo 'quorumfs volume delete --recursive --yes /staging' >/usr/local/bin/job
 hears "A destructive command" '"volume delete --recursive'
@@ -57,4 +58,10 @@ echo 'quorumfs restore --replace --to /db db.tar' >/usr/local/bin/job
 hears "A destructive command" '"restore --replace'
 echo 'quorumfs transfer 2; quorumfs snapshot create --volume /a; quorumfs snapshot create --volume /b' >/usr/local/bin/job
 hears
+
+say "a machine of a service"
+enable quorumfs-volume@
+hears
+mv /etc/systemd/system/multi-user.target.wants/quorumfs-volume@{,db}.service
+hears "A machine that differs"
 QFS=/usr/bin/quorumfs down
