@@ -11,7 +11,7 @@ expect() {
 }
 # eventually COMMAND...
 eventually() {
-    local end=$((SECONDS + 180))
+    local end=$((SECONDS + 180 * ${QFS_DEADLINE_FACTOR:-1}))
     until "$@" >/dev/null 2>&1; do
         [ $SECONDS -lt $end ] || die "not within the time: $*"
         sleep 0.5

@@ -20,10 +20,10 @@ while read -r point type options; do
 done < <(findmnt -rn -t cgroup,cgroup2 -o TARGET,FSTYPE,OPTIONS)
 
 nspawn=()
-init_of() { pgrep -P "${nspawn[$1]}" -x systemd; }
+init_of() { pgrep -P "$(<"$WORK/nspawn$1")" -x systemd; }
 # on N SCRIPT
 on() {
-    timeout 300 nsenter -t "$(init_of "$1")" --all env -i N="$1" HOME=~root PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin \
+    timeout $((300 * ${QFS_DEADLINE_FACTOR:-1})) nsenter -t "$(init_of "$1")" --all env -i N="$1" HOME=~root PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin \
         bash -ec "cd /srv; $2"
 }
 
@@ -63,6 +63,7 @@ boot() {
     for n; do
         start_container "$n" >>"$WORK/console$n" 2>&1 </dev/null &
         nspawn[n]=$!
+        echo $! >"$WORK/nspawn$n"
     done
     for n; do eventually on "$n" "systemctl is-active multi-user.target"; done
 }

@@ -1,12 +1,19 @@
 #!/usr/bin/env python3
-"""service_client.py write postgresql|redis ADDRESS LOG    writes until it is killed, and logs each acknowledgment
-service_client.py check LOG                               fails if a server has replied after its successor
+"""service_client.py write KIND ADDRESS LOG    writes until it is killed, and logs each acknowledgment
+service_client.py check LOG                 fails if a server has replied after its successor
+service_client.py watch WORK ADDRESS=UNIT,... ...
+                                            prints a line whenever two hosts have the address or run one of those units
 
+KIND is postgresql, redis or site.
 A line of the log is NUMBER|SERVER|SENT|RECEIVED. SERVER differs for each start of a server."""
+import glob
+import itertools
+import signal
 import socket
 import struct
 import sys
 import time
+from pathlib import Path
 
 INSERT = (b"insert into t select coalesce(max(n), 0) + 1, extract(epoch from pg_postmaster_start_time()) from t "
           b"returning n || '|' || server\0")
@@ -45,8 +52,18 @@ def redis(link):
         yield f"{int(link.readline()[1:])}|{server}"
 
 
+def site(link):
+    time.sleep(0.5)
+    link.write(b"GET /?add HTTP/1.0\r\n\r\n")
+    link.flush()
+    head, _, row = link.read().decode().partition("\r\n\r\n")
+    if " 200 " not in head or not row.endswith("\n"):
+        raise ValueError(head)
+    yield row.strip()
+
+
 def write(kind, address, path):
-    protocol, port = {"postgresql": (postgresql, 5432), "redis": (redis, 6379)}[kind]
+    protocol, port = {"postgresql": (postgresql, 5432), "redis": (redis, 6379), "site": (site, 80)}[kind]
     with open(path, "a", buffering=1) as log:
         while True:
             try:
@@ -74,4 +91,42 @@ def check(path):
     print(f"{len(servers)} servers have replied, one after another")
 
 
-{"write": write, "check": check}[sys.argv[1]](*sys.argv[2:])
+def is_live_server(pid):
+    """The stop command of a unit is no server, and a process that has got SIGKILL does nothing more."""
+    status = dict(line.partition(":\t")[::2] for line in Path(f"/proc/{pid}/status").read_text().splitlines())
+    is_killed = (int(status["SigPnd"], 16) | int(status["ShdPnd"], 16)) >> (signal.SIGKILL - 1) & 1
+    return status["Name"].startswith(("postgres", "nginx", "php-fpm", "mariadbd", "smbd")) and not is_killed
+
+
+def serves(nspawn, address, units):
+    """A frozen unit does not run."""
+    try:
+        pid = Path(nspawn).read_text().strip()
+        init = Path("/proc", Path(f"/proc/{pid}/task/{pid}/children").read_text().split()[0])
+        if f"-- {address}\n" in (init / "net/fib_trie").read_text():
+            return True
+        groups = (g for unit in units for g in (init / "root/sys/fs/cgroup/system.slice").glob(f"{unit}.service"))
+        thawed = (g for g in groups if (g / "cgroup.freeze").read_text() == "0\n")
+        return any(is_live_server(pid) for g in thawed for pid in (g / "cgroup.procs").read_text().split())
+    except (OSError, IndexError):
+        return False
+
+
+def watch(work, *services):
+    """It looks at the first host again, because the service may have moved between two looks."""
+    seen = set()
+    while True:
+        for address, _, names in (service.partition("=") for service in services):
+            units = names.split(",")
+            hosts = [host for host in glob.glob(f"{work}/nspawn?") if serves(host, address, units)]
+            for first, second in itertools.combinations(hosts, 2):
+                if serves(first, address, units):
+                    print(f"TWICE {address} on host{first[-1]} and host{second[-1]}", flush=True)
+            for host in hosts:
+                if (address, host) not in seen and serves(host, "none", units):
+                    seen.add((address, host))
+                    print(f"seen {address} on host{host[-1]}", flush=True)
+        time.sleep(0.25)
+
+
+{"write": write, "check": check, "watch": watch}[sys.argv[1]](*sys.argv[2:])

@@ -13,7 +13,7 @@ from pathlib import Path
 from deadlines import scaled
 
 WORK = Path(os.environ["WORK"])
-SHOWN_NETWORK, NETWORK = "192.0.2.", "10.77.0."
+SHOWN_NETWORK, NETWORK = "192.0.2.", os.environ.get("GUIDE_NETWORK", "10.77.0.")
 PROMPT = r"(?:host\d#|\w+@host\d\$)"
 # These pairs are a pattern in the page, and what it stands for in the output. Small numbers must be equal.
 VARYING = [

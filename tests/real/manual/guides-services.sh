@@ -26,7 +26,7 @@ sql() { on "$1" "runuser -u postgres -- psql -XAtq -v ON_ERROR_STOP=1 -c '$2'"; 
 sql 1 'create table t as select 1 as n'
 guide "Prepare each machine" "Add the service" "Check the result"
 expect 0 '^1$' sql 2 'table t'
-python3 "$TOP/tests/real/lib/guide.py" "$TOP/docs/guides/service-maintenance.md"
+python3 "$TOP/tests/real/lib/guide.py" "$TOP/docs/guides/service-maintenance.md" "Reboot or repair a machine"
 guide "Take a snapshot"
 sql 2 'insert into t values (2)'
 guide "Return to the snapshot" "Take a machine out"
