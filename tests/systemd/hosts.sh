@@ -100,7 +100,7 @@ cleanup() {
     done
     [ $code = 0 ] || tail -n 15 "$WORK"/console? 2>/dev/null
     find "${cgroups[@]}" -depth -type d -delete 2>/dev/null
-    umount -qR "$WORK"/host?
+    umount -qlR "$WORK"/host?
     rm -rf --one-file-system "$WORK"
     if [ $code = 0 ]; then echo "1 passed, 0 failed, 0 skipped"; else echo "0 passed, 1 failed, 0 skipped"; fi
     exit $code

@@ -144,7 +144,7 @@ first_day() {
     hosts=(1 2 3) helpers=()
     ip address replace 10.78.0.100/24 dev br0
     create 5
-    background chroot "$WORK/host5" dnsmasq --keep-in-foreground --port=0 --interface=br0 --dhcp-authoritative \
+    background chroot "$WORK/host5" dnsmasq --no-daemon --quiet-dhcp --port=0 --interface=br0 --dhcp-authoritative \
         --dhcp-range=10.78.0.0,static,2m --dhcp-option=option:router --dhcp-host=host1,10.78.0.1 \
         --dhcp-host=host2,10.78.0.2 --dhcp-host=host3,10.78.0.3 --dhcp-host=host4,10.78.0.4
     for n in 1 2 3; do equip $n; done
@@ -280,7 +280,8 @@ drain() {
     boot 1
     eventually on 2 "test \$(quorumfs service list | grep -c 'host1: drained') = 3"
     expect 1 "host1 is drained" on 2 "quorumfs service move db --to host1"
-    on 1 "! journalctl -b -1 -b 0 | grep -i 'ordering cycle'; quorumfs service drain host1 --undo >/dev/null"
+    ! { on 1 journalctl; cat "$WORK/console1"; } | grep -ai 'ordering cycle' || die "the units form a cycle"
+    on 1 "quorumfs service drain host1 --undo >/dev/null"
     verify
 }
 

@@ -51,7 +51,7 @@ within_machine 1 "quorumfs service remove web; ! systemctl is-enabled worker"
 say "a machine that waits has the directories of packages, and takes no file"
 q service stop web
 on 1 "printf '%s\n' /srv /srv/web /srv/web/printers /srv/web/printers/x64 /srv/webs >/var/lib/dpkg/info/printer.list"
-within_machine 1 "quorumfs service add web; test -d /srv/web/printers/x64; test ! -e /srv/webs"
+within_machine 1 "systemctl enable --quiet worker; quorumfs service add web; test -d /srv/web/printers/x64; test ! -e /srv/webs"
 expect 1 "No space" within_machine 1 "touch /srv/web/printers/x64/driver"
 
 say "a check that takes too long leaves no process"
