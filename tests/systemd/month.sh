@@ -196,7 +196,7 @@ add_others() {
     guide web-site
     on 3 "quorumfs service add site --check 'curl -fs localhost' >/dev/null"
     on 1 "quorumfs service add files smbd nmbd --mountpoint /srv/share --mountpoint /var/lib/samba --address ${address[files]}/24"
-    expect 1 "lacks user ann" on 2 "quorumfs service add files"
+    expect 1 "has user ann without an id" on 2 "quorumfs service add files"
     for n in 2 3; do on $n "useradd ann; quorumfs service add files >/dev/null"; done
     start_client site
     start_client files
