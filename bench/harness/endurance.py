@@ -11,6 +11,7 @@ import threading
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
+from typing import Any
 
 from .network import Network
 from .observed import cpu_seconds_of
@@ -40,6 +41,22 @@ sync .
 """
 
 
+def fill_watch_history(mount: Path, status: Callable[[], Any]) -> None:
+    """Each node keeps 16 MiB of events. Ordinary work would fill them so slowly that it would look like a leak."""
+    def oldest_event() -> int:
+        return min(int(node["history_from"]) for node in status()["members"])
+
+    top, before = mount / "history", oldest_event()
+    path = top.joinpath(*["x" * 250] * 14)
+    path.parent.mkdir(parents=True)
+    with path.open("wb", buffering=0) as file:
+        for _ in range(5000):
+            file.write(b"x")
+    run("rm", "-r", top)
+    if oldest_event() == before:
+        raise Failure("the watch history is not full")
+
+
 class Cluster(System):
     def start(self) -> None:
         self.network = Network(STANDBY, "1gbit", self.cleanup)
@@ -65,20 +82,8 @@ class Cluster(System):
     def at(self, host: int, *words: object) -> str:
         return run(*self.network.on(host), self.program, *words, "--dir", self.root / f"h{host}")
 
-    def fill_watch_history(self) -> None:
-        """Each node keeps 16 MiB of events. The rounds would fill them so slowly that it would look like a leak."""
-        def oldest_event() -> int:
-            return min(int(node["history_from"]) for node in json.loads(self.at(1, "status", "--json"))["members"])
-
-        top, before = self.root / "h1/mnt/history", oldest_event()
-        path = top.joinpath(*["x" * 250] * 14)
-        path.parent.mkdir(parents=True)
-        with path.open("wb", buffering=0) as file:
-            for _ in range(5000):
-                file.write(b"x")
-        run("rm", "-r", top)
-        if oldest_event() == before:
-            raise Failure("the watch history is not full")
+    def status(self) -> Any:
+        return json.loads(self.at(1, "status", "--json"))
 
     def work(self) -> None:
         host = NODES[self.rounds % len(NODES)]
@@ -110,7 +115,7 @@ class Cluster(System):
 
     def check_upkeep(self) -> None:
         """Requires that the periodic work has happened, and that the standby has the last round."""
-        if not all(member.get("scrub_passes") for member in json.loads(self.at(1, "status", "--json"))["members"]):
+        if not all(member.get("scrub_passes") for member in self.status()["members"]):
             raise Failure("a member has completed no scrub")
         if len(list((self.root / "h1/mnt/.snapshots").iterdir())) < 2:
             raise Failure("the schedule has taken no snapshots")
@@ -150,7 +155,7 @@ def measure(args: argparse.Namespace, root: Path, settings: Settings) -> Iterato
     cluster, finished = Cluster("endurance", root / "hosts", settings), threading.Event()
     interval = SECONDS * settings.scale / INTERVALS
     with cluster.running(), concurrent.futures.ThreadPoolExecutor() as pool:
-        cluster.fill_watch_history()
+        fill_watch_history(cluster.root / "h1/mnt", cluster.status)
         while cluster.rounds < GENERATIONS:
             cluster.work()
         groups, started = cluster.processes(), time.monotonic()

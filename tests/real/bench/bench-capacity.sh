@@ -25,6 +25,8 @@ if [ "$TIER" = long ]; then
     grep -Eq '^\| update .*x \|$' table || die "the jobs table lacks the update"
     bench endurance 0.02
     grep -q "^| Last quarter" table
+    bench soak 0.003
+    grep -q "^| Minute" table
     bench usage 0.01 --rounds 1 --systems default
     grep -q "Longest write during it" table
     bench backup 0.01 --rounds 1
