@@ -320,7 +320,8 @@ replace_machine() {
     on 4 "systemctl stop postgresql; rm -r /etc/postgresql"
     on 2 "cd /; tar -c etc/postgresql etc/systemd/system/postgresql@*.wants" | on 4 "tar -xC /"
     on 4 "quorumfs service add db; quorumfs service add site --check 'curl -fs localhost'; quorumfs service add files" >/dev/null
-    on 1 "quorumfs leave"
+    expect 1 "is in use by" on 1 "quorumfs leave"
+    on 1 "quorumfs service drain host1; quorumfs leave"
     hosts=(4 2 3)
     verify
     ! on 2 "quorumfs service list" | grep host1 || die "host1 is still listed"
