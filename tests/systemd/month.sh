@@ -130,7 +130,7 @@ verify() {
     local name
     eventually is_calm
     for name in "${SERVICES[@]}"; do has_all "$name"; done
-    ! grep TWICE "$WORK/watch.log" || die "two hosts have run a service, or had its address"
+    ! sed "1,${unadded_lines:-1}{/TWICE.*host4/d}" "$WORK/watch.log" | grep TWICE || die "two hosts have run a service, or had its address"
 }
 gather() { for name in "${SERVICES[@]}"; do on "$1" "quorumfs service move $name --to host$1 >/dev/null"; done; }
 # This changes whenever a server starts.
@@ -320,6 +320,9 @@ replace_machine() {
     on 4 "systemctl stop postgresql; rm -r /etc/postgresql"
     on 2 "cd /; tar -c etc/postgresql etc/systemd/system/postgresql@*.wants" | on 4 "tar -xC /"
     on 4 "quorumfs service add db; quorumfs service add site --check 'curl -fs localhost'; quorumfs service add files" >/dev/null
+    # Until now, host4 has run the servers that its packages start, on its own files.
+    local unadded_lines
+    unadded_lines=$(wc -l <"$WORK/watch.log")
     expect 1 "is in use by" on 1 "quorumfs leave"
     on 1 "quorumfs service drain host1; quorumfs leave"
     hosts=(4 2 3)
