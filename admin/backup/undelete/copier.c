@@ -211,16 +211,35 @@ int backup__copier_look_up(struct backup__copier *c, struct slice name, struct f
     return err;
 }
 
+/* Volumes do not nest, so only an old directory outside them has to be looked up. */
+struct backup__link_key backup__copier_link_key(struct backup__copier *c, uint64_t ino)
+{
+    struct fs_volume_settings found;
+    uint64_t side = 0;
+    for (struct backup__directory *dir = (void *)c->stack.p; dir <= backup__copier_current(c); dir++) {
+        if (!dir->knows_side && !side && !dir->is_new) {
+            backup__pipeline_gather(&c->pipeline);
+            if (backup__settings_of(c->cmd, backup__inode_number(dir->inode), &found)) side = found.volume.id;
+        }
+        if (!dir->knows_side) dir->side = side;
+        dir->knows_side = true;
+        side = dir->side;
+    }
+    return (struct backup__link_key){ino, side};
+}
+
 /* Where an object is created. `shown` ends in its name. */
 struct place {
     struct backup__inode *dir;
     struct slice shown;
     struct backup__draft *draft; /* if the object is one */
+    uint64_t side;               /* known only for an object with several names */
 };
 
 static struct place current_place(struct backup__copier *c)
 {
-    return (struct place){backup__copier_current(c)->inode, buf_slice(&c->shown), NULL};
+    const struct backup__directory *dir = backup__copier_current(c);
+    return (struct place){dir->inode, buf_slice(&c->shown), NULL, dir->side};
 }
 
 static struct slice name_at(struct place at) { return kv_path_last(&at.shown); }
@@ -307,11 +326,11 @@ struct copying {
 };
 
 /* Returns a reference to the file that another name of the member has become, or NULL. */
-static struct backup__inode *find_copy(struct backup__copier *c, const struct fs_attr *attr, bool replaces)
+static struct backup__inode *find_copy(struct backup__copier *c, struct backup__link_key link, bool replaces)
 {
     struct copying copying;
-    struct slice key = slice_of(&attr->ino, sizeof attr->ino), row;
-    const uint64_t tagged = attr->ino | fs_snapshot_tag(c->cmd->snapshot->id);
+    struct slice key = slice_of(&link, sizeof link), row;
+    const struct backup__link_key tagged = {link.ino | fs_snapshot_tag(c->cmd->snapshot->id), link.side};
     if (omap_get(c->pending->copying, key, &row)) {
         memcpy(&copying, row.p, sizeof copying);
         return backup__inode_hold(copying.inode);
@@ -326,7 +345,7 @@ static struct backup__inode *find_copy(struct backup__copier *c, const struct fs
 static bool link_to_copy(struct backup__copier *c, const struct backup__member *member, struct place at,
                          const struct backup__saved *replaces)
 {
-    struct backup__inode *copy = find_copy(c, &member->attr, replaces != NULL);
+    struct backup__inode *copy = find_copy(c, (struct backup__link_key){member->attr.ino, at.side}, replaces != NULL);
     if (!copy) return false;
     if (replaces)
         backup__file_relink(at.dir, copy, name_at(at), at.shown, replaces);
@@ -343,8 +362,9 @@ static void copy_leaf(struct backup__copier *c, const struct backup__member *mem
     const struct copying copying = {S_ISREG(attr->mode) ? copy_file(c, member, at, replaces) : create(member, at),
                                     c->cmd->copy.links && !(attr->flags & FS_FLAGS_PROTECTING)};
     if (!S_ISREG(attr->mode)) backup__inode_restore(copying.inode, member, false);
+    const struct backup__link_key link = {attr->ino, at.side};
     if (attr->nlink > 1)
-        omap_put(c->pending->copying, slice_of(&attr->ino, sizeof attr->ino), slice_of(&copying, sizeof copying));
+        omap_put(c->pending->copying, slice_of(&link, sizeof link), slice_of(&copying, sizeof copying));
     else
         backup__inode_release(copying.inode);
 }
@@ -371,7 +391,7 @@ static bool link_to_survivor(struct backup__copier *c, const struct backup__memb
 /* Appends the directory to `refilled` if it gets a copy. */
 static void finish_attempt(struct backup__copier *c, struct attempt *attempt, struct buf *refilled)
 {
-    const struct place at = {attempt->dir.inode, buf_slice(&attempt->shown), NULL};
+    const struct place at = {attempt->dir.inode, buf_slice(&attempt->shown), NULL, attempt->dir.side};
     if (!backup__inode_number(attempt->link) && !c->cmd->err) {
         if (!link_to_copy(c, &attempt->member, at, NULL)) copy_leaf(c, &attempt->member, at, NULL);
         put_bytes(refilled, slice_of(&attempt->dir, sizeof attempt->dir));
@@ -402,7 +422,9 @@ static void settle_links(struct backup__copier *c)
         struct copying copying;
         memcpy(&copying, omap_iter_value(&it).p, sizeof copying);
         const uint64_t ino = backup__inode_number(copying.inode);
-        const uint64_t tagged = load_u64(omap_iter_key(&it).p) | fs_snapshot_tag(c->cmd->snapshot->id);
+        struct backup__link_key tagged;
+        memcpy(&tagged, omap_iter_key(&it).p, sizeof tagged);
+        tagged.ino |= fs_snapshot_tag(c->cmd->snapshot->id);
         omap_put(c->copies, omap_iter_key(&it), slice_of(&ino, sizeof ino));
         if (copying.is_shared && !c->cmd->err)
             omap_put(c->cmd->copy.links, slice_of(&tagged, sizeof tagged), slice_of(&ino, sizeof ino));
@@ -418,6 +440,7 @@ void backup__copier_copy(struct backup__copier *c, const struct backup__member *
     if (!is_admitted(c, member)) return backup__copier_skip(c, member);
     backup__copier_begin_change(c);
     if (S_ISDIR(member->attr.mode)) return copy_directory(c, member);
+    if (member->attr.nlink > 1) backup__copier_link_key(c, member->attr.ino);
     const struct place at = current_place(c);
     c->cmd->progress.entries++;
     backup__note_copied(c->cmd, &member->attr, slice_of(member->path.p, member->picked));

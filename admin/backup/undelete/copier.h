@@ -14,6 +14,7 @@
 #include "admin/backup/undelete/copied_volumes.h"
 #include "admin/backup/undelete/draft.h"
 #include "admin/backup/undelete/survivors.h"
+#include "admin/backup/volume_fit.h"
 
 struct backup__draft {
     uint64_t parent;
@@ -40,6 +41,8 @@ struct backup__directory {
     bool awaits_mark;             /* It is the top, and is marked before the first change. */
     bool marked;                  /* with UNFINISHED_XATTR */
     struct backup__begun *volume; /* if this copy has begun it as one */
+    bool knows_side;
+    uint64_t side; /* see struct backup__link_key */
 };
 
 /* The work that a copier puts off, so that it need not wait for each reply. */
@@ -57,7 +60,7 @@ struct backup__copier {
     struct backup_cmd *cmd;
     struct backup__pipeline pipeline;
     struct buf from, to;
-    struct omap *copies; /* from an inode with several names to the number of its copy */
+    struct omap *copies; /* from a struct backup__link_key to the number of its copy */
     bool resuming;       /* An earlier copy into the top directory has not finished. */
     bool replaces;       /* Directories get their attributes. */
     bool clones;         /* The top is a volume that the caller has made for this copy, and will finish. */
@@ -82,6 +85,8 @@ void backup__copier_run(struct backup__copier *c, backup__copier_fn *visit);
 int backup__copier_close(struct backup__copier *c);
 
 struct backup__directory *backup__copier_current(struct backup__copier *c);
+/* Returns the key of an inode of the snapshot that is to have a name in the current directory. */
+struct backup__link_key backup__copier_link_key(struct backup__copier *c, uint64_t ino);
 /* Finds a name in the current directory. Only -ENOENT does not make the command fail. The root has the empty name. */
 int backup__copier_look_up(struct backup__copier *c, struct slice name, struct fs_attr *out);
 /* Creates the object if merge.h admits it, and enters it if it is a directory.

@@ -6,6 +6,7 @@
 #include "admin/backup/changes.h"
 #include "admin/backup/contents.h"
 #include "admin/backup/undelete/copied_volumes.h"
+#include "admin/backup/volume_fit.h"
 #include "fs/accounts/account.h"
 #include "kv/proto/kept.h"
 
@@ -16,6 +17,7 @@ struct ancestor {
     uint64_t ino;
     uint8_t flags;
     size_t path_length;
+    bool is_volume;
 };
 
 struct planner {
@@ -32,6 +34,8 @@ struct planner {
     struct omap *marked; /* the current inodes of which a mount keeps pages */
     struct buf obstacle; /* the path of the first one */
     const char *remedy;
+    bool knows_top_side;
+    uint64_t top_side; /* the volume that contains the top, or 0 */
 };
 
 static struct slice key_of(const struct fs_attr *attr) { return slice_of(&attr->ino, sizeof attr->ino); }
@@ -88,16 +92,30 @@ static bool same_contents(struct planner *p, const struct backup__member *wanted
     return a->mtime == b->mtime && backup__same_contents(p->cmd, wanted, present, p->tags);
 }
 
-/* Names share an inode afterwards exactly if they did in the snapshot. */
+/* Returns the volume that contains a name of the current tree, or 0. */
+static uint64_t side_of(struct planner *p, const struct fs_attr *present)
+{
+    struct fs_volume_settings found;
+    const struct ancestor *dirs = (const struct ancestor *)p->stack.p;
+    for (size_t i = 0; i < p->stack.n / sizeof *dirs; i++)
+        if (dirs[i].is_volume) return dirs[i].ino;
+    if (!p->knows_top_side && backup__settings_of(p->cmd, present->ino, &found)) p->top_side = found.volume.id;
+    p->knows_top_side = true;
+    return p->top_side;
+}
+
+/* Names share an inode afterwards exactly if they did in the snapshot, unless the border of a volume now divides them.
+ */
 static bool may_keep_inode(struct planner *p, const struct backup__member *wanted, const struct backup__member *present)
 {
     const struct fs_attr *a = &wanted->attr, *b = &present->attr;
     struct slice kept;
     if ((a->mode & S_IFMT) != (b->mode & S_IFMT)) return false;
     if (S_ISDIR(a->mode)) return true;
-    if (omap_get(p->plan->links, key_of(a), &kept)) return slice_eq(kept, key_of(b));
+    const struct backup__link_key link = {a->ino, a->nlink > 1 ? side_of(p, b) : 0};
+    if (omap_get(p->plan->links, slice_of(&link, sizeof link), &kept)) return slice_eq(kept, key_of(b));
     if (omap_get(p->kept, key_of(b), &kept) || !same_contents(p, wanted, present)) return false;
-    if (a->nlink > 1) omap_put(p->plan->links, key_of(a), key_of(b));
+    if (a->nlink > 1) omap_put(p->plan->links, slice_of(&link, sizeof link), key_of(b));
     if (b->nlink > 1) omap_put(p->kept, key_of(b), slice_str(""));
     return true;
 }
@@ -218,7 +236,8 @@ static void visit(void *ctx, struct backup__pair *pair)
     if (wanted && backup__member_is_volume(wanted) && !(present && backup__member_is_volume(present)))
         put_slice32(&p->plan->revived, buf_slice(&wanted->path));
     if (!present || !S_ISDIR(present->attr.mode)) return;
-    const struct ancestor dir = {present->attr.ino, present->attr.flags, present->path.n};
+    const struct ancestor dir = {present->attr.ino, present->attr.flags, present->path.n,
+                                 backup__member_is_volume(present)};
     buf_append(&p->stack, &dir, sizeof dir);
     buf_clear(&p->path);
     put_bytes(&p->path, buf_slice(&present->path));

@@ -41,7 +41,7 @@ struct backup__plan {
     struct backup__tree tree; /* the snapshot, restricted to `picks` if only those have been compared */
     struct buf picks;
     bool lacks_space;   /* The cluster is full, so every file that is to be replaced is removed first. */
-    struct omap *links; /* from an inode of the snapshot that has hard links to the current inode that is kept */
+    struct omap *links; /* from a struct backup__link_key to the current inode that is kept */
 };
 
 /* Compares a path in cmd->snapshot with that in `present`, or in the current tree if that is NULL.

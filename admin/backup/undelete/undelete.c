@@ -50,8 +50,10 @@ static void keep(struct backup__copier *c, const struct backup__member *member, 
     if (S_ISDIR(wanted->mode) && S_ISDIR(found->mode)) return backup__copier_enter(c, member, found);
     bool is_ours = in_clone || is_copy(wanted, found);
     bool takes_links = is_ours && wanted->nlink > 1 && !(found->flags & FS_FLAGS_PROTECTING);
-    if (takes_links && (S_ISREG(wanted->mode) ? backup__survives_as(c->cmd, member, found) : c->resuming))
-        omap_put(c->copies, slice_of(&wanted->ino, sizeof wanted->ino), slice_of(&found->ino, sizeof found->ino));
+    if (takes_links && (S_ISREG(wanted->mode) ? backup__survives_as(c->cmd, member, found) : c->resuming)) {
+        const struct backup__link_key link = backup__copier_link_key(c, wanted->ino);
+        omap_put(c->copies, slice_of(&link, sizeof link), slice_of(&found->ino, sizeof found->ino));
+    }
     if (is_ours && c->resuming) /* The interrupted run has not verified it. */
         backup__note_copied(c->cmd, wanted, slice_of(member->path.p, member->picked));
     bool is_unchanged = found->ino == wanted->ino && found->version == wanted->version;

@@ -81,6 +81,22 @@ cmp before/sub/1 "$M/data/sub/1"
 q volume rollback /data before
 diff -r before cached/data
 
+say "names that the border has divided since a snapshot get a copy on each side"
+mkdir -p "$M"/media/{a,tv/season,z}
+echo episode >"$M/media/a/1"
+for name in a/2 tv/1 tv/season/2 z/1; do ln "$M/media/a/1" "$M/media/$name"; done
+q snapshot create linked
+rm "$M"/media/{a/?,z/1}
+q volume create /media/tv
+for option in "" --replace; do
+    for lost in "a/1 a/2 z/1" "tv/1 tv/season/2" "a/2 tv/1" "a/1 a/2 tv/1 tv/season z"; do
+        # shellcheck disable=SC2086 # These are lists of words.
+        (cd "$M/media" && rm -rf $lost && q undelete $option --from linked /media)
+        diff -r "$M/.snapshots/linked/media" "$M/media"
+        expect 0 '^3 3 2 2 3$' xargs < <(stat -c %h "$M"/media/{a/1,a/2,tv/1,tv/season/2,z/1})
+    done
+done
+
 say "the walk refuses a release, and ends although its command is killed"
 mkdir -p "$M/stalled/deep"
 echo text >"$M/stalled/deep/file"
