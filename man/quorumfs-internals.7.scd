@@ -13,7 +13,8 @@ This page has the rules and limits that users rarely meet.
 ## Reserved space
 
 Each member reserves 48 MiB plus up to 4 % of the smallest disk, and about 2 GiB at most, for data in transit and for
-beginning parity. One or two members that keep everything need no reserve. Three or more keep it if their disks have at
+beginning parity. One or two members that keep everything need no reserve, unless a volume has *--parity*.
+Three or more keep it if their disks have at
 least 230 MiB. After an upgrade or the third join, they begin to keep it once twice that space is free.
 
 A reservation by *fallocate*(2) holds back a further twelfth of its size for the log's overhead.

@@ -104,16 +104,23 @@ static void preview_parity(const struct protection_request *r, const struct fs_s
 {
     struct admin j;
     struct kv_copies_status status;
+    struct kv_protection_progress progress = {0};
     admin_open(&j, r->cluster, r->volumes->timeout_ms);
-    if (admin_find_leader(&j) == EXIT_OK && copies_of_cluster(&j.f, &status)) {
+    if (fetch_progress(r->volumes, &progress) == 0 && admin_find_leader(&j) == EXIT_OK &&
+        copies_of_cluster(&j.f, &status)) {
         struct kv_parity *parity = &status.settings.parity;
-        if (!parity->on)
+        if (!parity->on && !progress.declines_parity)
             *parity = (struct kv_parity){.on = true, .volume_parities = preview_forecast(&j.f, NULL).volume_parities};
         const struct forecast_change change = {
             .settings = &status.settings, .ages = true, .marked_bytes = survey->markable_bytes};
         const struct forecast after = preview_forecast(&j.f, &change);
         preview_print(&j, &change);
         if (after.columns) preview_warn_of_parity(&after);
+        if (after.columns && progress.lacks_reserve)
+            puts("This cluster has not yet had the space to reserve for beginning parity. If it is full, coding begins "
+                 "only after you have freed up to 48M plus 4 % of a disk on each machine, or 2G if that is less.");
+        status.parity.columns = after.columns;
+        if (r->dry_run && !after.columns) printf("With --parity, %s.\n", kv_parity_obstacle(&status));
     }
     admin_close(&j);
     if (r->dry_run && survey->left_bytes) printf(PREVIEW_UNMARKED "\n", sized(survey->left_bytes).text);

@@ -34,6 +34,8 @@ struct kv_protection_progress {
     uint64_t adopting; /* the directory, or 0 */
     bool is_marking;
     uint64_t left_bytes; /* see fs_marks_left_bytes() */
+    bool declines_parity; /* The owner has turned it off. */
+    bool lacks_reserve;   /* The members have not yet had the space to reserve for beginning parity. */
 };
 void kv_protection_progress_encode(const struct kv_protection_progress *progress, struct buf *out);
 bool kv_protection_progress_decode(struct slice reply, struct kv_protection_progress *out);

@@ -6,6 +6,7 @@
 #include "kv/store/identities/alias.h"
 #include "kv/store/locks/exclusive.h"
 #include "kv/store/snapshots/pins.h"
+#include "kv/store/space/copies.h"
 #include "kv/store/standbys/site.h"
 
 /* ---- options ---- */
@@ -123,7 +124,9 @@ int kv__protection_query(const struct kv__store *st, const struct kv_op *op, str
 {
     const struct fs *fs = &st->fs;
     if (st->level < LEVEL_0_15) return -EOPNOTSUPP;
-    const struct kv_protection_progress progress = {fs_adoption_root(fs), fs_is_marking(fs), fs_marks_left_bytes(fs)};
+    const struct kv_protection_progress progress = {fs_adoption_root(fs), fs_is_marking(fs), fs_marks_left_bytes(fs),
+                                                    kv__parity_choice(st->map).is_declined,
+                                                    kv__reserve_is_waived(st->map)};
     const int err = op->data.n ? survey_page(fs, op->data, &res->data) : 0;
     if (!op->data.n) kv_protection_progress_encode(&progress, &res->data);
     res->reply.data = buf_slice(&res->data);

@@ -55,3 +55,9 @@ q volume set /films --parity 2>said
 refute grep "stays in copies" said
 films_are_coded 15
 keeps_both_promises
+
+say "after parity off, the preview promises nothing"
+parity off
+put_files later 4
+expect 0 "parity is off, so its files keep their copies" q volume create /later --parity --dry-run
+[[ $said != *"2+1"$'\n'* ]] || die "$said"

@@ -40,6 +40,7 @@ for n in 1 2 3; do until_ok 30 has_switched $n; done
 fill new 10
 intact docs
 has_snapshot || die "the snapshot has been deleted"
+expect 0 "coding begins only after you have freed" q volume create /docs --parity --dry-run
 
 say "the reserve begins when there is room for it"
 rm "$M/new"
@@ -50,6 +51,8 @@ until_ok 60 offers 20 60
 expect 1 "No space left" fill films/all 250
 sum=$(cksum <"$M/films/all")
 advises "cluster-(full|filling)" "volume create PATH --parity --dry-run"
+expect 0 "Nothing was changed" q volume create /films --parity --dry-run
+[[ $said != *"after you have freed"* ]] || die "$said"
 q volume create /films --parity
 await "parity['coded_bytes'] > 20 * $MIB"
 parity on --after 0s

@@ -31,6 +31,9 @@ kill_at_each_step() {
     await "parity['volume_bytes'] == $marked"
 }
 
+mkdir "$M/kept"
+cp film "$M/kept"
+expect 0 "the cluster cannot code yet" q volume create /kept --parity --dry-run
 kill_at_each_step create ' 1.0G .*\(parity\) +\(no standby\)$' --parity --no-standby --size 1G
 kill_at_each_step set '\(parity\)$' --parity
 kill_at_each_step set '\(no standby\)$' --no-standby
