@@ -158,6 +158,16 @@ void kv__standby_damage(const struct kv_server *s, const struct kv_op *op, struc
 
 /* ---- the status ---- */
 
+/* A standby of 0.14.0 that was paired after a volume got --no-standby can only say that it refuses the snapshot. */
+static const char *error_of(const struct kv__store *st, const struct kv_standby *standby)
+{
+    const bool is_older =
+        st->level >= LEVEL_0_15 && kv__site_state(st).role != KV_SITE_STANDBY && !standby->omits_volumes;
+    return is_older && strcmp(standby->progress.error, "a request to the standby failed: Invalid argument") == 0
+               ? "it runs an earlier release, which does not know --no-standby, so it must be upgraded"
+               : standby->progress.error;
+}
+
 /* The lag is the age of the copied snapshot, so it also grows if the source has stopped taking snapshots. */
 static uint64_t put_standby(const struct kv_server *s, const struct kv_standby *standby, unsigned number,
                             struct buf *out)
@@ -168,7 +178,7 @@ static uint64_t put_standby(const struct kv_server *s, const struct kv_standby *
     buf_printf(out, "standby.%u %" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64 " %d %s\n", number, lag_s,
                progress->max_lag_s, progress->left, progress->skipped, progress->origin.id != 0,
                progress->name[0] ? progress->name : "-");
-    if (progress->error[0]) buf_printf(out, "standby_error.%u %s\n", number, progress->error);
+    if (progress->error[0]) buf_printf(out, "standby_error.%u %s\n", number, error_of(s->store, standby));
     buf_printf(out, "standby_link.%u %" PRIu64 " %d\n", number, standby->dialer, standby->promoted_at != 0);
     if (standby->damaged) buf_printf(out, "standby_damaged.%u 1\n", number);
     return lag_s;

@@ -43,3 +43,15 @@ for name in early late home late2 pushed; do
     all_arrive
 done
 never_compared
+
+say "a standby of the previous release that comes after --no-standby is told to upgrade"
+on home volume set /films --no-standby
+on home snapshot create
+program[newest]=$old
+site newest init --standby "$(token home)"
+names_the_cause() { { on home status || true; } | grep 'newest has stopped copying: it runs an earlier release'; }
+until_ok 60 names_the_cause
+on newest down
+program[newest]=$new
+on newest up
+until_ok 60 cmp home/mnt/file newest/mnt/latest/file
