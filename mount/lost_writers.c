@@ -157,8 +157,8 @@ bool mount__writers_refuse(const struct request *r)
     return true;
 }
 
-/* A database also syncs directories, and its error must not free the other programs of its user. In a bind mount,
- * any directory can be the mount point. */
+/* A database also syncs directories, and so may an unrelated script. Their errors must not free the other programs of
+ * their user. */
 int mount__writers_synced(const struct request *r, int status)
 {
     struct mount *m = r->m;
@@ -172,6 +172,7 @@ int mount__writers_synced(const struct request *r, int status)
     const bool is_root = r->call.op.ino == m->root.ino || r->call.op.ino == FS_ROOT_INO;
     const struct node *n = mount__node_find(m, r->call.op.ino);
     if (process ? strcmp(name, "sync") == 0 && (is_root || (n && S_ISDIR(n->attr.mode))) : is_root) {
+        if (!is_root && !family__opens_mount_point(process, m->device)) return -EIO;
         drop(m, w->restricted, (uint64_t)family__session(caller));
         drop(m, w->restricted, user_key(user));
         return -EIO;

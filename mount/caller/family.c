@@ -9,6 +9,7 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
+#include "base/scoped.h"
 #include "mount/caller/proc.h"
 #include "mount/caller/thread.h"
 #include "util/listing.h"
@@ -176,3 +177,20 @@ static void read_files(struct question *q)
 }
 
 bool family__open_files(pid_t process, dev_t device, struct buf *out) { return ask(read_files, process, device, out); }
+
+static void read_mount_points(struct question *q)
+{
+    char path[PROC_PATH_BYTES];
+    struct statx st;
+    LISTING(fds, proc_path(path, q->thread, "fd"));
+    while (listing_next(&fds))
+        if (statx(fds.fd, fds.name, AT_STATX_DONT_SYNC, STATX_TYPE, &st) == 0 && S_ISDIR(st.stx_mode) &&
+            makedev(st.stx_dev_major, st.stx_dev_minor) == q->device && st.stx_attributes & STATX_ATTR_MOUNT_ROOT)
+            put_u8(&q->answer, 1);
+}
+
+bool family__opens_mount_point(pid_t process, dev_t device)
+{
+    SCOPED_BUF answer = {0};
+    return ask(read_mount_points, process, device, &answer) && answer.n;
+}

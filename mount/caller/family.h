@@ -33,5 +33,7 @@ uint32_t family__now(void);
 bool family__started(pid_t thread, uint32_t *out);
 /* Appends the u64 inode number of each of its descriptors on the device. A hidden process has none. */
 bool family__open_files(pid_t process, dev_t device, struct buf *out);
+/* Returns whether it has a descriptor of a directory at which the device is mounted, perhaps by a bind mount. */
+bool family__opens_mount_point(pid_t process, dev_t device);
 
 #endif

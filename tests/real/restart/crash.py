@@ -225,12 +225,14 @@ class Restart(Served):
         self.assertEqual(run("rm source"), 0)
 
     @unittest.skipUnless(WRITEBACK, "needs write-back")
-    def test_sync_of_any_directory_ends_the_restriction(self):
+    def test_only_sync_of_a_mount_point_ends_the_restriction(self):
         """A container sees only a bind mount of a subdirectory."""
         run = self.shell()
         self.lose_copy(run)
         run("sync source")
-        self.assertEqual([run("rm source"), run("sync dir"), run("sync dir"), run("rm source")], [1, 1, 0, 0])
+        self.assertEqual([run("sync dir"), run("sync dir"), run("rm source")], [1, 1, 1])
+        bound = "unshare --mount sh -c 'mount --bind dir dir && sync dir'"
+        self.assertEqual([run(bound), run(bound), run("sync dir"), run("rm source")], [1, 0, 0, 0])
 
     @unittest.skipUnless(WRITEBACK, "needs write-back")
     def test_a_loss_leaves_other_work_alone(self):
