@@ -77,6 +77,7 @@ Unmount with *umount*(8), or as an ordinary user with *fusermount3 -u*. During a
 *remount*
 	Change the flags above, except *dirsync*, on an existing mount. Only root can remount. If both _CLUSTER_ and
 	_MOUNTPOINT_ are given, omitted flags return to their defaults. Of the options below, only *quickstat* can be changed.
+	After *remount,sync*, write-back in volumes stays off until the unmount.
 
 *allow_other*, *noallow_other*
 	Allow or deny access by other users. The default is to allow it when root mounts. Ordinary users need

@@ -97,7 +97,8 @@ static json_t *describe(const struct mount *m, const struct fuse_ctx *caller)
     struct kv_read_stats reads = kv_client_read_stats(m->client);
     uint64_t uptime_ms = (clock_now(m->clock) - m->stats.started) / NS_PER_MS;
     json_t *root = json_pack("{s:b}", "writeback", m->cache_config.writeback);
-    json_set_number(root, "writeback_volumes", cache_writeback_volumes(m->cache));
+    const bool is_synchronous = m->ledger.head->follows_volumes == MOUNT_REMOUNTED_SYNC;
+    json_set_number(root, "writeback_volumes", is_synchronous ? 0 : cache_writeback_volumes(m->cache));
     const char *snapshot = m->root.route.snapshot;
     if (snapshot) json_object_set_new(root, "snapshot", json_string(snapshot));
     if (snapshot) json_set_number(root, "snapshot_tag", m->root.ino >> FS_TAG_SHIFT);

@@ -60,34 +60,46 @@ void mount__op_fsync(fuse_req_t req, fuse_ino_t ino, int data_only, struct fuse_
     mount__commit(r, mount__inode_of(ino), finish_fsync);
 }
 
+static void on_synced(struct kv_call *call, const struct kv_reply *reply)
+{
+    struct request *r = call->arg;
+    r->finish(r, reply);
+}
+
+/* Unlike mount__commit(), it leaves a loss to be reported by an fsync. */
+static void commit_all(struct request *r, void (*finish)(struct request *r, const struct kv_reply *reply))
+{
+    r->phase = REQUEST_CALL;
+    r->must_complete = true;
+    r->finish = finish;
+    r->call =
+        (struct kv_call){.op.flags = CACHE_SYNC_PEEK, .deadline = mount__deadline(r->m), .done = on_synced, .arg = r};
+    kept_sync(r->m->kept, &r->call);
+}
+
 static void finish_syncfs(struct request *r, const struct kv_reply *reply)
 {
     mount__reply_err(r, r->m->ledger.head->loss_unreported ? -EIO : reply->status);
 }
 
-static void on_synced(struct kv_call *call, const struct kv_reply *reply) { finish_syncfs(call->arg, reply); }
-
-/* A bare sync(1) ignores the result, so a loss stays to be reported by an fsync. The mount's own calls only make the
- * kernel send its dirty pages (kernel/flush.h). */
+/* A bare sync(1) ignores the result. The mount's own calls only make the kernel send its dirty pages
+ * (kernel/flush.h). */
 void mount__op_syncfs(fuse_req_t req, fuse_ino_t ino, int padding)
 {
     const pid_t caller = fuse_req_ctx(req)->pid;
     if (caller && thread__runs_in(caller, getpid())) return mount__answer_err(req, 0);
     struct request *r = mount__begin(req, KV_LEASE_STREAM, ino, finish_syncfs);
-    if (!r) return;
-    r->phase = REQUEST_CALL;
-    r->must_complete = true;
-    r->call =
-        (struct kv_call){.op.flags = CACHE_SYNC_PEEK, .deadline = mount__deadline(r->m), .done = on_synced, .arg = r};
-    kept_sync(r->m->kept, &r->call);
+    if (r) commit_all(r, finish_syncfs);
 }
+
+static void finish_remount(struct request *r, const struct kv_reply *reply) { mount__reply_xattr(r, slice_str("")); }
 
 void mount__become_synchronous(struct request *r)
 {
     struct mount_ledger *ledger = r->m->ledger.head;
     if (fuse_req_ctx(r->req)->uid != 0) return mount__reply_err(r, -EPERM);
     if (ledger->follows_volumes) ledger->follows_volumes = MOUNT_REMOUNTED_SYNC;
-    mount__reply_xattr(r, slice_str(""));
+    commit_all(r, finish_remount);
 }
 
 void mount_flush(struct mount *m, struct kv_call *call)

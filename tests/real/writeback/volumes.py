@@ -53,6 +53,7 @@ class Crash(Served):
     def test_a_remount_with_sync_ends_write_back(self):
         wait_until(lambda: self.copy() or self.stat("local_changes"))
         subprocess.check_call([QFS, "mount", "-o", "remount,sync", CLUSTER, self.top])
+        self.assertEqual((self.stat("uncommitted_bytes"), self.stat("writeback_volumes")), (0, 0))
         for event in lambda: None, self.crash:
             subprocess.check_call(["sync", self.top])
             event()
