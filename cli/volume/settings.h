@@ -13,7 +13,7 @@ enum { SETTINGS_VERSION = 1 };
 int volume_settings_export(struct volumes *v);
 /* Reads stdin, and changes nothing unless the whole document is valid. It can be repeated. Without `limits`, it
  * removes the limits instead of setting them, because the files that follow may exceed one that was lowered. It
- * then starts no schedule either. */
-int volume_settings_import(struct volumes *v, bool limits);
+ * then starts no schedule either. `ended` gets the path of a volume in which it has turned write-back off. */
+int volume_settings_import(struct volumes *v, bool limits, struct buf *ended);
 
 #endif

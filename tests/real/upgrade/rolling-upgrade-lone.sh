@@ -25,6 +25,12 @@ writer=$!
 progresses
 expect 1 'every member to run a newer release' q volume create -C "$C" --absolute /fast --writeback
 refute test -e "$M/fast"
+q up --dir "$WORK/other" --nodes 1 --no-mount
+q volume create -C "$WORK/other" --absolute /fast --writeback
+q volume export -C "$WORK/other" >"$WORK/fast.json"
+q down --dir "$WORK/other"
+expect 1 'every member to run a newer release' q volume import -C "$C" <"$WORK/fast.json"
+refute grep fast <(q volume list -C "$C")
 
 for i in 1 2 3; do
     say "node $i is upgraded, follows, and leads"

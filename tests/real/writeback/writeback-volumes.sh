@@ -85,6 +85,7 @@ say "turning it off fails while a silent mount may have changes"
 until_ok 40 defers m2 home
 echo last >m2/home/last
 kill -STOP "$(<m2.pid)"
+expect 1 'mount .*/m2 is silent' q volume import --timeout 2m <off.json
 expect 1 'mount .*/m2 is silent' q volume set /home --no-writeback --timeout 2m
 kill -CONT "$(<m2.pid)"
 until_ok 40 sh -c "ls m2/home; '$QFS' volume set /home --no-writeback"
