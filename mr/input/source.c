@@ -18,13 +18,12 @@ int mr__input_error(struct buf *why, int err, const char *path)
     return err;
 }
 
-/* Adds the file name to the `cause` that a lower layer gave, and frees the cause. */
-static int report(const struct source *s, int rc, struct buf *cause, struct buf *why)
+/* Adds the file name to the `cause` that a lower layer gave. */
+static int report(const struct source *s, int rc, const struct buf *cause, struct buf *why)
 {
     if (cause->n)
         buf_printf(why, rc == -EBADMSG ? "the compressed input %s is damaged: %.*s" : "cannot read the input %s: %.*s",
                    s->path, (int)cause->n, cause->p);
-    buf_free(cause);
     return rc;
 }
 
@@ -40,7 +39,7 @@ static int read_file(struct source *s, size_t want, struct buf *out, struct buf 
 
 static int read_packed(struct source *s, size_t want, struct buf *out, struct buf *why)
 {
-    struct buf cause = {0};
+    SCOPED_BUF cause = {0};
     size_t goal = out->n + want;
     int rc = 0;
     while (rc == 0 && !s->drained) {
@@ -68,12 +67,12 @@ static int read_bytes(struct source *s, size_t want, struct buf *out, struct buf
 
 static int read_decoded(struct source *s, size_t want, struct buf *out, struct buf *why)
 {
-    struct buf cause = {0};
     if (!s->decoder.encoding) {
         put_bytes(out, buf_slice(&s->pending));
         buf_clear(&s->pending);
         return read_bytes(s, want, out, why);
     }
+    SCOPED_BUF cause = {0};
     int rc = read_bytes(s, min_u64(want, STEP_BYTES), &s->pending, why);
     if (rc == 0) rc = mr__decoder_run(&s->decoder, &s->pending, s->drained, out, &cause);
     return report(s, rc, &cause, why);

@@ -18,6 +18,9 @@ struct cursor {
     struct buf space;
 };
 
+static void free_cursor(struct cursor *c) { buf_free(&c->space); }
+#define SCOPED_CURSOR __attribute__((cleanup(free_cursor))) struct cursor
+
 static bool next_field(struct cursor *c, struct slice *field)
 {
     if (c->done) return false;
@@ -36,11 +39,9 @@ static bool next_name(struct cursor *c, struct slice *name)
 
 bool mr__headers_equal(struct dialect d, struct slice a, struct slice b)
 {
-    struct cursor x = {.dialect = d, .rest = a}, y = {.dialect = d, .rest = b};
+    SCOPED_CURSOR x = {.dialect = d, .rest = a}, y = {.dialect = d, .rest = b};
     bool equal = true;
     for (struct slice u, v; equal && next_name(&x, &u);) equal = next_name(&y, &v) && slice_eq(u, v);
-    buf_free(&x.space);
-    buf_free(&y.space);
     return equal && y.done;
 }
 
@@ -60,6 +61,17 @@ struct header_index {
     struct name_table exact, folded; /* Each is made when it is first needed. */
     struct buf space;
 };
+
+static void free_index(struct header_index *index)
+{
+    free(index->exact.names);
+    free(index->folded.names);
+    buf_free(&index->exact.text);
+    buf_free(&index->folded.text);
+    buf_free(&index->space);
+}
+
+#define SCOPED_INDEX __attribute__((cleanup(free_index))) struct header_index
 
 static int by_name(const void *a, const void *b)
 {
@@ -81,7 +93,7 @@ static void put_folded(struct buf *out, struct slice name)
 static const struct name_table *table_of(struct header_index *index, bool folded)
 {
     struct name_table *t = folded ? &index->folded : &index->exact;
-    struct cursor c = {.dialect = index->dialect, .rest = index->header};
+    SCOPED_CURSOR c = {.dialect = index->dialect, .rest = index->header};
     if (t->names) return t;
     t->names = xcalloc(mr__fields_count(c.dialect, c.rest), sizeof *t->names);
     buf_reserve(&t->text, c.rest.n + 1);
@@ -95,17 +107,7 @@ static const struct name_table *table_of(struct header_index *index, bool folded
     }
     for (size_t i = 0, at = 0; i < t->count; at += t->names[i++].name.n) t->names[i].name.p = t->text.p + at;
     qsort(t->names, t->count, sizeof *t->names, by_name);
-    buf_free(&c.space);
     return t;
-}
-
-static void free_index(struct header_index *index)
-{
-    free(index->exact.names);
-    free(index->folded.names);
-    buf_free(&index->exact.text);
-    buf_free(&index->folded.text);
-    buf_free(&index->space);
 }
 
 static int search(const struct name_table *t, struct slice name)
@@ -130,26 +132,21 @@ static int look_up(struct header_index *index, struct slice name, bool any_case)
 
 bool mr__headers_alike(struct dialect da, struct slice a, struct dialect db, struct slice b)
 {
-    struct header_index index = {.dialect = da, .header = a};
-    struct cursor x = {.dialect = da, .rest = a}, y = {.dialect = db, .rest = b};
+    SCOPED_INDEX index = {.dialect = da, .header = a};
+    SCOPED_CURSOR x = {.dialect = da, .rest = a}, y = {.dialect = db, .rest = b};
     bool alike = true;
     int position = 1;
     for (struct slice u, v; alike && next_name(&x, &u); position++)
         alike = next_name(&y, &v) && (slice_eq(u, v) || look_up(&index, v, true) == position);
-    buf_free(&x.space);
-    buf_free(&y.space);
-    free_index(&index);
     return alike && y.done;
 }
 
 bool mr__headers_share_names(struct dialect d, struct slice a, struct slice b)
 {
-    struct header_index first = {.dialect = d, .header = a}, second = {.dialect = d, .header = b};
+    SCOPED_INDEX first = {.dialect = d, .header = a}, second = {.dialect = d, .header = b};
     const struct name_table *x = table_of(&first, true), *y = table_of(&second, true);
     bool shares = x->count == y->count;
     for (size_t i = 0; shares && i < x->count; i++) shares = slice_eq(x->names[i].name, y->names[i].name);
-    free_index(&first);
-    free_index(&second);
     return shares;
 }
 
@@ -182,11 +179,9 @@ static bool match_key(struct header_index *index, struct slice text, bool any_ca
 
 bool mr__key_named(struct dialect d, struct slice header, const char *text, bool any_case, struct named_key *out)
 {
-    struct header_index index = {.dialect = d, .header = header};
-    bool named = match_key(&index, slice_str(text), false, out);
-    if (!named && any_case) named = match_key(&index, slice_str(text), true, out);
-    free_index(&index);
-    return named;
+    SCOPED_INDEX index = {.dialect = d, .header = header};
+    return match_key(&index, slice_str(text), false, out) ||
+           (any_case && match_key(&index, slice_str(text), true, out));
 }
 
 /* ---- lists of columns ---- */
@@ -225,8 +220,8 @@ static struct period_key take_period(struct header_index *index, struct slice *n
 
 void mr__columns_count(struct dialect d, const char *list, struct slice header, struct name_count *count)
 {
-    struct header_index index = {.dialect = d, .header = header};
-    struct cursor c = list_cursor(list);
+    SCOPED_INDEX index = {.dialect = d, .header = header};
+    SCOPED_CURSOR c = list_cursor(list);
     int64_t number;
     for (struct slice name; next_name(&c, &name);) {
         take_period(&index, &name);
@@ -235,8 +230,6 @@ void mr__columns_count(struct dialect d, const char *list, struct slice header, 
         count->exact += look_up(&index, name, false) != 0;
         count->found += look_up(&index, name, true) != 0;
     }
-    free_index(&index);
-    buf_free(&c.space);
 }
 
 static int add_column(struct selection *s, struct slice name, struct header_index *index, const char *path,
@@ -279,8 +272,8 @@ static int add_column(struct selection *s, struct slice name, struct header_inde
 static int add_columns(struct selection *s, const char *list, size_t keys, struct slice header, const char *path,
                        struct buf *why)
 {
-    struct cursor c = list_cursor(list);
-    struct header_index index = {.dialect = s->dialect, .header = header};
+    SCOPED_CURSOR c = list_cursor(list);
+    SCOPED_INDEX index = {.dialect = s->dialect, .header = header};
     size_t count = mr__fields_count(c.dialect, c.rest);
     int rc = 0;
     s->columns = xcalloc(count, sizeof *s->columns);
@@ -289,8 +282,6 @@ static int add_columns(struct selection *s, const char *list, size_t keys, struc
         if (s->count < keys) s->periods[s->count] = take_period(&index, &name);
         rc = add_column(s, name, &index, path, why);
     }
-    free_index(&index);
-    buf_free(&c.space);
     return rc;
 }
 
@@ -303,14 +294,12 @@ int mr__selection_open(const char *option, struct selection *s, struct dialect d
 
 uint32_t mr__find_column(struct slice name, struct dialect d, struct slice header)
 {
-    struct selection selection;
+    SCOPED_SELECTION selection = {0};
     SCOPED_BUF unused = {0};
     if (name.n == 0) return 0;
     SCOPED_TEXT list = mr__str(name);
     int rc = mr__selection_open("", &selection, d, list, header, "", &unused);
-    uint32_t column = rc == 0 && selection.count == 1 ? selection.columns[0] : 0;
-    mr__selection_free(&selection);
-    return column;
+    return rc == 0 && selection.count == 1 ? selection.columns[0] : 0;
 }
 
 void mr__put_column_word(struct dialect d, struct slice header, uint32_t column, const char *rest, struct buf *out)

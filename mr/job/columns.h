@@ -76,5 +76,6 @@ uint32_t mr__selection_skip(const struct selection *s, uint32_t position);
 /* Returns the fields of the last record which follow the selected one at `index`. */
 struct slice mr__selection_after(const struct selection *s, size_t index);
 void mr__selection_free(struct selection *s);
+#define SCOPED_SELECTION __attribute__((cleanup(mr__selection_free))) struct selection
 
 #endif

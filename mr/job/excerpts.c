@@ -55,14 +55,13 @@ static struct group *group_of(struct mr_excerpts *all, struct slice lines)
 void mr__excerpts_collect(struct mr_excerpts **all, struct buf *warnings, const char *phase, uint32_t task,
                           uint32_t attempt)
 {
-    struct buf lines = {0};
+    SCOPED_BUF lines = {0};
     mr__warnings_extract(warnings, slice_str(WARNING_KIND), &lines);
     if (lines.n == 0) return;
     if (!*all) *all = xcalloc(1, sizeof **all);
     (*all)->attempts++;
     struct group *group = group_of(*all, buf_slice(&lines));
     if (group && group->count++ == 0) group->log = str_printf(MR_LOG_NAME, phase, task, attempt);
-    buf_free(&lines);
 }
 
 static int rarest_first(const void *left, const void *right)

@@ -168,11 +168,9 @@ static size_t key_end(const struct format *f, struct slice line)
 /* A quoted CSV field goes to the same part as the same value without quotes. */
 static uint32_t hash_fields(const struct format *f, struct slice key)
 {
-    struct buf space = {0};
+    SCOPED_BUF space = {0};
     key.n = mr__fields_length(mr__key_dialect(f), key, f->partition_fields);
-    uint32_t hash = key_fnv(mr__fields_unquote(mr__key_dialect(f), key, &space));
-    buf_free(&space);
-    return hash;
+    return key_fnv(mr__fields_unquote(mr__key_dialect(f), key, &space));
 }
 
 uint32_t mr__format_part(const struct format *f, uint32_t parts, struct slice key)

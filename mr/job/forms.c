@@ -47,12 +47,11 @@ static struct culprit find_culprit(const struct format *f, size_t index)
         field = field - q->keys_n <= q->figures_n ? q->keys_n + q->figures[field - q->keys_n - 1].value + 1 : 0;
     struct culprit c = {mr__joins(f) ? MR_QUOTED_TABS : mr__input_dialect(f),
                         buf_slice(f->input == MR_IN_JSONL ? &q->paths : &f->table.header), (uint32_t)field};
-    struct selection s;
+    SCOPED_SELECTION s = {0};
     SCOPED_BUF unused = {0};
     if (!field || !f->table.columns) return c;
     bool is_known = mr__selection_of_job(f, &s, c.dialect, c.header, "", &unused) == 0 && field <= s.count;
     c.column = is_known ? s.columns[field - 1] : 0;
-    mr__selection_free(&s);
     return c;
 }
 

@@ -90,11 +90,10 @@ static bool sane(const struct job *j)
 
 void mr__job_code(struct codec c, struct job *j)
 {
-    struct buf encoded = {0};
+    SCOPED_BUF encoded = {0};
     if (!c.reads) mr__job_encode(&encoded, j);
     code_buf32(c, encoded);
     codec_expect(c, mr__job_decode(buf_slice(&encoded), j) >= 0);
-    buf_free(&encoded);
 }
 
 int mr__job_decode(struct slice in, struct job *out)

@@ -17,9 +17,7 @@ static bool asks_for_summary(const struct mr_options *o, const struct mr_setting
 {
     if (q->by || q->compute || is_named(o->map, MR_SUMMARY_PROGRAM) || is_named(o->reduce, MR_SUMMARY_PROGRAM))
         return true;
-    if (s->command || !mr__names_summary(o->map)) return false;
-    SCOPED_TEXT own = mr__program_find(o->map, s->files, s->files_n);
-    return !own;
+    return !s->command && mr__names_summary(o->map) && !mr__program_exists(o->map, s->files, s->files_n);
 }
 
 static bool combines(const struct mr_options *o) { return o->combine && !is_named(o->combine, "none"); }

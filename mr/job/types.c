@@ -49,10 +49,8 @@ static int parse_all(struct mr_types *t, const struct format *f, struct buf *why
 
 int mr__types_check(const struct format *f, struct buf *why)
 {
-    struct mr_types unused;
-    int rc = parse_all(&unused, f, why);
-    mr__types_free(&unused);
-    return rc;
+    SCOPED_TYPES unused = {0};
+    return parse_all(&unused, f, why);
 }
 
 static struct slice name_of(const struct mr_type *type)
@@ -140,7 +138,7 @@ static void open_joined(struct mr_types *t, const struct format *f, struct buf *
     const struct mr_join *join = &f->table.join;
     const struct mr_join_table *table = &join->tables[MR_JOIN_OTHER];
     struct mr_types other;
-    struct selection keys;
+    SCOPED_SELECTION keys = {0};
     mr__types_of_join(t, f, MR_JOIN_INPUT, why);
     mr__types_of_join(&other, f, MR_JOIN_OTHER, why);
     mr__selection_open("--on", &keys, (struct dialect){.separator = '\t', .csv = join->quotes}, table->keys,
@@ -152,7 +150,6 @@ static void open_joined(struct mr_types *t, const struct format *f, struct buf *
         type->column = position ? join->tables[MR_JOIN_INPUT].width + position : 0;
         t->v[t->n++] = *type;
     }
-    mr__selection_free(&keys);
     free(other.v);
 }
 

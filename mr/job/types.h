@@ -36,6 +36,7 @@ int mr__types_open(struct mr_types *t, const struct format *f, struct dialect d,
  * takes that of its partner. */
 int mr__types_of_join(struct mr_types *t, const struct format *f, enum mr_join_side side, struct buf *why);
 void mr__types_free(struct mr_types *t);
+#define SCOPED_TYPES __attribute__((cleanup(mr__types_free))) struct mr_types
 /* Returns the last type that was given for a column, or NULL. */
 const struct mr_type *mr__type_of(const struct mr_types *t, uint32_t column);
 /* The same for a field of a selection, which may be empty. A period has no type. */

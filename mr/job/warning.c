@@ -72,7 +72,8 @@ static void put_kind(struct buf *b, struct slice kind)
 
 void mr__warnings_extract(struct buf *list, struct slice kind, struct buf *lines)
 {
-    struct buf wanted = {0}, others = {0};
+    SCOPED_BUF wanted = {0};
+    struct buf others = {0};
     struct slice rest = buf_slice(list);
     put_kind(&wanted, kind);
     for (struct entry e; next_entry(&rest, &e);) {
@@ -80,7 +81,6 @@ void mr__warnings_extract(struct buf *list, struct slice kind, struct buf *lines
         put_bytes(matches ? lines : &others, matches ? e.text : e.line);
         put_u8(matches ? lines : &others, '\n');
     }
-    buf_free(&wanted);
     buf_free(list);
     *list = others;
 }

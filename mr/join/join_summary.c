@@ -51,13 +51,11 @@ static int select_joined(const struct format *f, struct selection *s, struct buf
 
 int mr__join_summary_plan(struct format *f, struct buf *why)
 {
-    struct selection s;
+    SCOPED_SELECTION s = {0};
     struct slice names = buf_slice(&f->table.header);
     int rc = select_joined(f, &s, why);
     bool has_names = rc == 0 && s.count && f->text.header && mr__selection_apply(&s, &names);
-    if (rc == 0) rc = mr__summary_header_plan(f, has_names ? &s : NULL, names, why);
-    mr__selection_free(&s);
-    return rc;
+    return rc < 0 ? rc : mr__summary_header_plan(f, has_names ? &s : NULL, names, why);
 }
 
 static uint32_t use_of(const struct mr_query *q, size_t index)

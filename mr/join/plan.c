@@ -195,9 +195,8 @@ int mr__join_plan(struct job *j, const struct mr_options *o, uint64_t split_byte
     if (rc == 0 && !j->format.table.join.tables[MR_JOIN_INPUT].width) rc = mr__header_refuse_absence(&format, out, why);
     const struct mr_query *q = j->format.table.query;
     if (rc == 0 && out->files_n && q && q->missing) rc = mr__missing_check(&j->format, q->missing, why);
-    struct mr_types types = {0};
+    SCOPED_TYPES types = {0};
     if (rc == 0) rc = mr__types_of_join(&types, &j->format, MR_JOIN_INPUT, why);
-    mr__types_free(&types);
     if (rc == 0 && mr__summarizes(&j->format)) rc = mr__join_summary_plan(&j->format, why);
     /* Without input the plan stays empty, which keeps --replace from deleting earlier results. */
     if (rc == 0 && out->files_n) rc = choose_method(j, split_bytes, &unselected, out, &other, why);

@@ -172,24 +172,6 @@ static struct slice first_header(const struct format *f)
     return buf_slice(f->input == MR_IN_JSONL ? &f->table.query->paths : &f->table.header);
 }
 
-/* A wrong name is reported before any task runs. */
-static int check_conditions(const struct format *f, struct buf *why)
-{
-    struct selection unused;
-    int rc = mr__selection_open("--where", &unused, mr__input_dialect(f), f->table.query->tested, first_header(f),
-                                f->table.source, why);
-    mr__selection_free(&unused);
-    return rc;
-}
-
-static int check_types(const struct format *f, struct buf *why)
-{
-    struct mr_types unused;
-    int rc = mr__types_open(&unused, f, mr__input_dialect(f), first_header(f), why);
-    mr__types_free(&unused);
-    return rc;
-}
-
 /* Replaces the header with its selected names. */
 static int select_names(const struct format *f, struct selection *selection, struct slice *header, struct buf *why)
 {
@@ -213,14 +195,18 @@ int mr__header_refuse_absence(const struct format *f, const struct plan *plan, s
 int mr__header_plan(struct job *j, struct plan *plan, struct buf *why)
 {
     struct format *f = &j->format;
-    struct selection selection = {0};
+    SCOPED_SELECTION selection = {0}, tested = {0};
+    SCOPED_TYPES types = {0};
     int rc = f->text.header ? read_first_header(f, plan, why) : 0;
     if (rc == 0 && f->input == MR_IN_JSONL && mr__json_lines_name_period(f, plan)) rc = mr__query_drop_periods(f, why);
     bool is_empty = f->text.header && !f->table.source, has_names = mr__has_names(f) && !is_empty;
     struct slice header = first_header(f);
     if (rc == 0 && is_empty) rc = mr__header_refuse_absence(f, plan, why);
-    if (rc == 0 && mr__filters(f) && !is_empty) rc = check_conditions(f, why);
-    if (rc == 0 && !is_empty) rc = check_types(f, why);
+    /* A wrong name is reported before any task runs. */
+    if (rc == 0 && mr__filters(f) && !is_empty)
+        rc = mr__selection_open("--where", &tested, mr__input_dialect(f), f->table.query->tested, header,
+                                f->table.source, why);
+    if (rc == 0 && !is_empty) rc = mr__types_open(&types, f, mr__input_dialect(f), header, why);
     if (rc == 0 && mr__sorts_groups(f) && has_names && f->input != MR_IN_JSONL)
         rc = mr__grouping_resolve(f, header, why);
     if (rc == 0 && f->table.columns && (has_names || ((mr__summarizes(f) || mr__sorts_groups(f)) && !is_empty)))
@@ -233,7 +219,6 @@ int mr__header_plan(struct job *j, struct plan *plan, struct buf *why)
     }
     if (rc == 0 && f->table.query && f->table.query->missing && f->input != MR_IN_JSONL && !is_empty)
         rc = mr__missing_check(f, f->table.query->missing, why);
-    mr__selection_free(&selection);
     return rc;
 }
 

@@ -23,7 +23,7 @@ static bool has_period_member(struct mr_json_row *json, struct slice line, struc
 /* A file that cannot be read fails later, with a message. */
 bool mr__json_lines_name_period(const struct format *f, const struct plan *plan)
 {
-    struct buf names = {0}, scratch = {0};
+    SCOPED_BUF names = {0}, scratch = {0};
     struct mr_json_row json;
     bool found = false;
     if (!f->table.query->has_periods) return false;
@@ -40,8 +40,6 @@ bool mr__json_lines_name_period(const struct format *f, const struct plan *plan)
         mr__split_close(in);
     }
     mr__json_row_free(&json);
-    buf_free(&names);
-    buf_free(&scratch);
     return found;
 }
 

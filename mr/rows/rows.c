@@ -81,14 +81,13 @@ static int type_condition(struct mr_rows *r, const struct mr_condition *c, struc
 
 static int open_conditions(struct mr_rows *r, struct mr_query *q, struct slice header, struct buf *why)
 {
-    struct selection tested;
+    SCOPED_SELECTION tested = {0};
     int rc = mr__selection_open("--where", &tested, r->dialect, q->tested, header, r->task->path, why);
     check(rc < 0 || tested.count == q->conditions_n);
     while (rc == 0 && r->conditions_n < tested.count) mr__rows_add_column(r, &tested, (uint32_t)++r->conditions_n);
     for (size_t i = 0; i < r->conditions_n; i++) note_bound(r, &q->conditions[i], &r->columns[i]);
     for (size_t i = 0; rc == 0 && i < r->conditions_n; i++)
         rc = type_condition(r, &q->conditions[i], &r->columns[i], why);
-    mr__selection_free(&tested);
     for (enum mr_tally_kind kind = 0; kind <= MR_TALLY_EQUAL; kind++)
         mr__tallies_extend(r->account, kind, q->conditions_n);
     return rc < 0 ? rc : mr__query_compile(q, why);
@@ -198,10 +197,8 @@ struct text_shown mr__rows_column_name(const struct mr_rows *r, uint32_t column)
 {
     SCOPED_BUF space = {0};
     char digits[MR_DECIMAL_MAX];
-    struct text_shown name =
-        text_show(mr__rows_read_json(r) ? mr__fields_at(r->dialect, mr__rows_names(r), column, &space)
-                                        : mr__decimal(digits, column));
-    return name;
+    return text_show(mr__rows_read_json(r) ? mr__fields_at(r->dialect, mr__rows_names(r), column, &space)
+                                           : mr__decimal(digits, column));
 }
 
 void mr__rows_count(struct mr_rows *r, struct slice chunk)

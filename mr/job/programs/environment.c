@@ -43,15 +43,13 @@ void mr__environment_export(struct buf *block)
 
 char **mr__environment_import(struct slice block)
 {
-    struct buf all = {0};
+    SCOPED_BUF all = {0};
     if (block.n && block.p[block.n - 1] != 0) return NULL;
     for (char **entry = environ; entry && *entry; entry++)
         if (is_listed(*entry, machine_variables)) put_entry(&all, *entry);
     for (size_t at = 0; at < block.n; at += strlen((const char *)block.p + at) + 1)
         if (is_job_variable((const char *)block.p + at)) put_entry(&all, (const char *)block.p + at);
-    char **entries = mr__string_vector(buf_slice(&all));
-    buf_free(&all);
-    return entries;
+    return mr__string_vector(buf_slice(&all));
 }
 
 static bool is_user_code(const char *program) { return program && !mr__program_is_built_in(program); }

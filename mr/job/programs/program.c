@@ -48,10 +48,8 @@ char *mr__program_find(const char *name, const char *const *files, size_t files_
 
 bool mr__program_exists(const char *name, const char *const *files, size_t files_n)
 {
-    char *path = mr__program_find(name, files, files_n);
-    bool found = path != NULL;
-    free(path);
-    return found;
+    SCOPED_TEXT path = mr__program_find(name, files, files_n);
+    return path != NULL;
 }
 
 const char *mr__program_resolve(const char *text, const char *const *files, size_t files_n)

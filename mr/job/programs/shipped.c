@@ -144,9 +144,8 @@ const char *mr__shipped_name(const struct job *j, uint32_t index) { return base_
 static char *path_in(const struct job *j, uint32_t copy, uint32_t index)
 {
     if (copy == 0) return str_printf("%s", j->files.paths[index]);
-    char *home = mr__job_home(j), *path = str_printf("%s/files-%u/%s", home, copy - 1, mr__shipped_name(j, index));
-    free(home);
-    return path;
+    SCOPED_TEXT home = mr__job_home(j);
+    return str_printf("%s/files-%u/%s", home, copy - 1, mr__shipped_name(j, index));
 }
 
 char *mr__shipped_path(const struct job *j, uint32_t index) { return path_in(j, j->files.copy, index); }
@@ -164,7 +163,7 @@ static int sync_entry(void *unused, const struct mr_tree_entry *e)
 
 static int store_file(const struct job *j, uint32_t epoch, uint32_t index, const char *directory, struct buf *why)
 {
-    char *from = path_in(j, 0, index), *to = str_printf("%s/%s", directory, mr__shipped_name(j, index));
+    SCOPED_TEXT from = path_in(j, 0, index), to = str_printf("%s/%s", directory, mr__shipped_name(j, index));
     for (uint32_t copy = epoch; copy > 0 && access(from, F_OK) < 0; copy--) {
         free(from);
         from = path_in(j, copy, index);
@@ -172,8 +171,6 @@ static int store_file(const struct job *j, uint32_t epoch, uint32_t index, const
     int rc = mr__tree_walk(from, store_entry, to, why);
     if (rc == 0) rc = mr__tree_walk(to, sync_entry, NULL, why);
     if (rc < 0) buf_printf(why, " (while filling %s)", directory);
-    free(from);
-    free(to);
     return rc;
 }
 

@@ -29,14 +29,13 @@ static int grep_begin(struct mr_ctx *c)
     const struct program_context *task = mr__context_task(c);
     const char *text = c->param(c, "pattern");
     struct grep g = {.format = task->format};
-    struct buf why = {0};
+    SCOPED_BUF why = {0};
     bool ignore_case;
 
     if (!text) c->fail(c, "grep requires --set pattern=REGEX");
     if (!text || !flag_of(c, "grep", "ignore-case", &ignore_case) || !flag_of(c, "grep", "invert", &g.invert)) return 1;
     g.pattern = mr__pattern_get(text, ignore_case, mr__reads_bytes(g.format), &why);
     if (!g.pattern) c->fail(c, "grep: %.*s", (int)why.n, why.p);
-    buf_free(&why);
     if (!g.pattern) return 1;
     if (task->counters && !mr__pattern_is_linear(g.pattern))
         mr__warn(&task->counters->warnings, "the pattern has a back reference, so long lines may be slow");

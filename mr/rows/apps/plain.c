@@ -16,7 +16,7 @@ static int sum_decimals(struct mr_ctx *c, struct slice key, struct slice so_far,
 {
     struct decimal_sum sum;
     struct decimal d;
-    struct buf text = {0};
+    SCOPED_BUF text = {0};
     bool ok = mr__decimal_parse(so_far, &d);
 
     mr__sum_init(&sum);
@@ -34,7 +34,6 @@ static int sum_decimals(struct mr_ctx *c, struct slice key, struct slice so_far,
         c->fail(c, "%.*s", (int)text.n, text.p);
     }
     mr__sum_free(&sum);
-    buf_free(&text);
     return !ok;
 }
 
@@ -71,11 +70,10 @@ static void emit_cells(struct mr_ctx *c, struct slice key, struct slice value, b
         c->emit(c, mr__bytes(key), mr__bytes(value));
         return;
     }
-    struct buf marked = {0};
+    SCOPED_BUF marked = {0};
     put_bytes(&marked, value);
     put_u8(&marked, MR_CELL_MARK);
     c->emit(c, mr__bytes(key), mr__bytes(buf_slice(&marked)));
-    buf_free(&marked);
 }
 
 /* An empty cell adds nothing to a sum, but a record without one suggests a wrong separator. */
@@ -144,7 +142,7 @@ static struct slice key_of_cells(struct mr_ctx *c, struct dialect d, struct slic
 static int map_csv_fields(struct mr_ctx *c, const struct format *f, struct slice rest)
 {
     struct dialect d = mr__input_dialect(f);
-    struct buf key = {0}, space = {0};
+    SCOPED_BUF key = {0}, space = {0};
     bool ok = true, more = true, groups = groups_by_cells(mr__context_task(c), true);
 
     for (uint32_t i = 0; i < f->key_fields && more && ok; i++) {
@@ -163,8 +161,6 @@ static int map_csv_fields(struct mr_ctx *c, const struct format *f, struct slice
     if (is_cell) rest = mr__fields_unquote(d, rest, &space);
     ok = ok && !lacks_summand(c, buf_slice(&key), more);
     if (ok) emit_cells(c, key.n ? buf_slice(&key) : slice_str(""), rest, is_cell);
-    buf_free(&key);
-    buf_free(&space);
     return !ok;
 }
 
@@ -181,7 +177,6 @@ static int identity_map(struct mr_ctx *c, const struct mr_record *r)
     const struct format *f = mr__context_task(c)->format;
     struct slice line = slice_of(r->text.p, r->text.n);
     struct dialect d = mr__identity_dialect(f);
-    struct buf key_space = {0}, value_space = {0};
 
     if (r->key.p) {
         c->emit(c, r->key, r->text);
@@ -192,6 +187,7 @@ static int identity_map(struct mr_ctx *c, const struct mr_record *r)
     } else if (mr__has_quotes(f) && f->key_fields > 1) {
         return map_csv_fields(c, f, line);
     } else {
+        SCOPED_BUF key_space = {0}, value_space = {0};
         struct slice key = slice_of(line.p, mr__fields_length(d, line, f->key_fields));
         struct slice value = slice_after(line, min_u64(key.n + 1, line.n));
         if (lacks_summand(c, key, key.n < line.n) || mimics_number(c, d, value)) return 1;
@@ -200,8 +196,6 @@ static int identity_map(struct mr_ctx *c, const struct mr_record *r)
         key = groups_by_cells(mr__context_task(c), key.n < line.n) ? key_of_cells(c, d, key, &key_space)
                                                                    : mr__fields_unquote(d, key, &key_space);
         if (!has_failed(c)) emit_cells(c, key, is_cell ? mr__fields_unquote(d, value, &value_space) : value, is_cell);
-        buf_free(&key_space);
-        buf_free(&value_space);
     }
     return 0;
 }
