@@ -13,6 +13,8 @@
 
 char *mr__str(struct slice s);                                   /* a copy with a NUL behind it; free() it */
 __attribute__((format(printf, 1, 2))) void mr__say(const char *format, ...);   /* "quorumfs mr: ...\n" to stderr */
+/* Appends a message to `why`, and yields -EINVAL. */
+#define mr__refuse(why, ...) (buf_printf(why, __VA_ARGS__), -EINVAL)
 
 /* Makes a vector that ends in NULL from strings that each end in a NUL. One free() releases it. */
 char **mr__string_vector(struct slice strings);

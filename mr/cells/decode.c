@@ -42,10 +42,8 @@ int mr__decoder_open(struct decoder *d, struct slice head, const char *encoding,
     *d = (struct decoder){0};
     if (!name) return 0;
     if (*name) d->iconv = iconv_open("UTF-8", name);
-    if (!*name || (intptr_t)d->iconv == -1) {
-        buf_printf(why, "unknown encoding '%s'; 'iconv --list' prints the names that --encoding accepts", name);
-        return -EINVAL;
-    }
+    if (!*name || (intptr_t)d->iconv == -1)
+        return mr__refuse(why, "unknown encoding '%s'; 'iconv --list' prints the names that --encoding accepts", name);
     d->encoding = name;
     return 0;
 }

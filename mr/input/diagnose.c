@@ -12,8 +12,7 @@
 int mr__diagnose_text(const char *path, struct slice records, struct buf *why)
 {
     if (mr__find(records, 0) == records.n) return 0;
-    buf_printf(why, "%s contains NUL bytes; " MR_NUL_ADVICE, path);
-    return -EINVAL;
+    return mr__refuse(why, "%s contains NUL bytes; " MR_NUL_ADVICE, path);
 }
 
 int mr__diagnose_conversion(const struct source *s, struct slice records, struct buf *why)
@@ -23,11 +22,11 @@ int mr__diagnose_conversion(const struct source *s, struct slice records, struct
     if (text_ascii_prefix(records) == records.n) return 0;
     int is_utf8 = mr__source_is_utf8(s, why);
     if (is_utf8 <= 0) return is_utf8 < 0 ? is_utf8 : 1;
-    buf_printf(why,
-               "%s is valid UTF-8, so --encoding would garble it; give --encoding utf-8,%s to convert only the other "
-               "files",
-               s->path, given);
-    return -EINVAL;
+    return mr__refuse(
+        why,
+        "%s is valid UTF-8, so --encoding would garble it; give --encoding utf-8,%s to convert only the other "
+        "files",
+        s->path, given);
 }
 
 int mr__diagnose_separator(const struct format *f, const char *path, struct slice record, struct buf *why)
@@ -37,12 +36,12 @@ int mr__diagnose_separator(const struct format *f, const char *path, struct slic
         if (mr__fields_count((struct dialect){.separator = (uint8_t)*other, .csv = true, .escape = f->table.escape},
                              record) == 1)
             continue;
-        buf_printf(why,
-                   "the first record of %s has only one field; give %s--field-separator '%s', or '%s' if the file has "
-                   "one column",
-                   path, f->input == MR_IN_CSV ? "" : "--input-format csv ", text_show(slice_of(other, 1)).text,
-                   text_show(slice_of(&f->separator, 1)).text);
-        return -EINVAL;
+        return mr__refuse(
+            why,
+            "the first record of %s has only one field; give %s--field-separator '%s', or '%s' if the file has "
+            "one column",
+            path, f->input == MR_IN_CSV ? "" : "--input-format csv ", text_show(slice_of(other, 1)).text,
+            text_show(slice_of(&f->separator, 1)).text);
     }
     return 0;
 }
@@ -83,11 +82,11 @@ int mr__diagnose_header(const struct format *f, const char *path, struct slice h
                         struct buf *why)
 {
     if (!precedes_header(f, header, records)) return 0;
-    buf_printf(why,
-               "--header takes the first line of %s, '%s', which does not name every column; give the columns by "
-               "their names, or remove any lines above the header",
-               path, text_show(header).text);
-    return -EINVAL;
+    return mr__refuse(
+        why,
+        "--header takes the first line of %s, '%s', which does not name every column; give the columns by "
+        "their names, or remove any lines above the header",
+        path, text_show(header).text);
 }
 
 static bool has_padded_quote(struct dialect dialect, struct slice record)
@@ -105,9 +104,8 @@ int mr__diagnose_padded_quotes(const struct format *f, const char *path, struct 
     if (!memmem(records.p, records.n, " \"", 2)) return 0;
     for (struct format_record record; mr__format_record(f, &records, &record);) {
         if (!has_padded_quote(mr__input_dialect(f), record.text)) continue;
-        buf_printf(why, "%s has a space before a quote in '%s', so that field is cut; remove the space", path,
-                   text_show(record.text).text);
-        return -EINVAL;
+        return mr__refuse(why, "%s has a space before a quote in '%s', so that field is cut; remove the space", path,
+                          text_show(record.text).text);
     }
     return 0;
 }
@@ -129,9 +127,8 @@ int mr__diagnose_escapes(const struct format *f, const char *path, struct slice 
     if (mr__find(records, '\\') == records.n || !memmem(records.p, records.n, "\\\"", 2)) return 0;
     for (struct format_record record; mr__format_record(f, &records, &record);) {
         if (!has_escaped_quote(mr__input_dialect(f), record.text)) continue;
-        buf_printf(why, "%s escapes a quote with a backslash in '%s'; use --csv-escape '\\'", path,
-                   text_show(record.text).text);
-        return -EINVAL;
+        return mr__refuse(why, "%s escapes a quote with a backslash in '%s'; use --csv-escape '\\'", path,
+                          text_show(record.text).text);
     }
     return 0;
 }
@@ -142,11 +139,10 @@ int mr__diagnose_grep_prefix(const char *path, struct slice key, struct buf *why
     if (!mr__starts_with(key, slice_str("/"))) return 0;
     while (end < key.n && isdigit(key.p[end])) end++;
     if (end == colon + 1 || end >= key.n || key.p[end] != ':') return 0;
-    buf_printf(why,
-               "the first column of %s starts with '%s', like the FILE:OFFSET: of grep; to filter a table, use "
-               "--where 'COLUMN~REGEX' instead",
-               path, text_show(slice_of(key.p, end + 1)).text);
-    return -EINVAL;
+    return mr__refuse(why,
+                      "the first column of %s starts with '%s', like the FILE:OFFSET: of grep; to filter a table, use "
+                      "--where 'COLUMN~REGEX' instead",
+                      path, text_show(slice_of(key.p, end + 1)).text);
 }
 
 void mr__explain_broken_quote(struct dialect d, struct slice record, struct buf *why)

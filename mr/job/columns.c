@@ -237,22 +237,19 @@ static int add_column(struct selection *s, struct slice name, struct header_inde
 {
     struct slice header = index->header;
     int64_t column = look_up(index, name, true);
-    if (column < 0) {
-        buf_printf(why, "the header of %s has several columns '%s'; give %s a number", path, text_show(name).text,
-                   s->option);
-        return -EINVAL;
-    }
+    if (column < 0)
+        return mr__refuse(why, "the header of %s has several columns '%s'; give %s a number", path,
+                          text_show(name).text, s->option);
     s->by_name &= column != 0;
     if (column || (mr__number(name, &column) && column > 0 && column <= INT32_MAX)) {
         s->columns[s->count++] = (uint32_t)column;
         s->highest = (uint32_t)max_u64(s->highest, (uint64_t)column);
         return 0;
     }
-    if (s->periods && s->periods[s->count].period && mr__find(name, '@') < name.n) {
-        buf_printf(why, "%s names '%s', which is no column, and has no time zone of " MR_ZONES " such as Europe/Paris",
-                   s->option, text_show(name).text);
-        return -EINVAL;
-    }
+    if (s->periods && s->periods[s->count].period && mr__find(name, '@') < name.n)
+        return mr__refuse(
+            why, "%s names '%s', which is no column, and has no time zone of " MR_ZONES " such as Europe/Paris",
+            s->option, text_show(name).text);
     if (header.n && path)
         buf_printf(why, "%s names '%s', but the header of %s is '%s'; check the name and --field-separator", s->option,
                    text_show(name).text, path, text_show(header).text);

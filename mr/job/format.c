@@ -21,29 +21,21 @@ static bool good_param(const char *s)
 
 static int check_params(const struct mr_options *o, struct buf *why)
 {
-    if (o->params_n > MR_PARAMS_MAX) {
-        buf_printf(why, "a job has at most %u parameters (--set)", MR_PARAMS_MAX);
-        return -EINVAL;
-    }
-    for (size_t i = 0; i < o->params_n; i++) {
-        if (good_param(o->params[i])) continue;
-        buf_printf(why, "--set requires NAME=VALUE (a name of letters, digits and _-.), not '%s'", o->params[i]);
-        return -EINVAL;
-    }
+    if (o->params_n > MR_PARAMS_MAX) return mr__refuse(why, "a job has at most %u parameters (--set)", MR_PARAMS_MAX);
+    for (size_t i = 0; i < o->params_n; i++)
+        if (!good_param(o->params[i]))
+            return mr__refuse(why, "--set requires NAME=VALUE (a name of letters, digits and _-.), not '%s'",
+                              o->params[i]);
     return 0;
 }
 
 int mr__format_make(const struct mr_options *o, struct format *out, struct buf *why)
 {
     *out = mr__format_default;
-    if (o->key_fields > MR_FIELDS_MAX || o->partition_fields > MR_FIELDS_MAX) {
-        buf_printf(why, "a key has at most %u fields", MR_FIELDS_MAX);
-        return -EINVAL;
-    }
-    if ((o->input_format == MR_IN_RECORDS) != (o->record_bytes != 0) || o->record_bytes > 256u * MIB) {
-        buf_printf(why, "fixed-size records require a --record-size of at most 256 MiB");
-        return -EINVAL;
-    }
+    if (o->key_fields > MR_FIELDS_MAX || o->partition_fields > MR_FIELDS_MAX)
+        return mr__refuse(why, "a key has at most %u fields", MR_FIELDS_MAX);
+    if ((o->input_format == MR_IN_RECORDS) != (o->record_bytes != 0) || o->record_bytes > 256u * MIB)
+        return mr__refuse(why, "fixed-size records require a --record-size of at most 256 MiB");
     int rc = check_params(o, why);
     if (rc < 0) return rc;
     out->input = (enum mr_input_format)o->input_format;

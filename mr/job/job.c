@@ -25,16 +25,13 @@ char *mr__job_id(void)
 
 int mr__job_set_limits(struct job *j, const struct mr_options *o, struct buf *why)
 {
-    if (o->memory_bytes && o->memory_bytes < MEMORY_MIN) {
-        buf_printf(why, "--memory must be at least %llu MiB", MEMORY_MIN / MIB);
-        return -EINVAL;
-    }
+    if (o->memory_bytes && o->memory_bytes < MEMORY_MIN)
+        return mr__refuse(why, "--memory must be at least %llu MiB", MEMORY_MIN / MIB);
     uint64_t least = mr__join_least_memory(mr__join_memory(&j->format));
-    if (o->memory_bytes && o->memory_bytes < least) {
-        buf_printf(why, "this join keeps its other table in memory; give it --memory %lluM or more, or start it again",
-                   (unsigned long long)(least / MIB + 1));
-        return -EINVAL;
-    }
+    if (o->memory_bytes && o->memory_bytes < least)
+        return mr__refuse(
+            why, "this join keeps its other table in memory; give it --memory %lluM or more, or start it again",
+            (unsigned long long)(least / MIB + 1));
     if (o->memory_bytes) j->memory = o->memory_bytes;
     if (o->task_timeout_s) j->task_timeout_ns = o->task_timeout_s * NS_PER_S;
     if (o->worker_timeout_s) j->beat_ns = o->worker_timeout_s * NS_PER_S / 8;

@@ -14,12 +14,6 @@
     "it after --then"
 #define EXAMPLE "as in --app join --input orders.csv --with customers.csv --on customer=id"
 
-static int refuse(struct buf *why, const char *problem)
-{
-    buf_printf(why, "%s", problem);
-    return -EINVAL;
-}
-
 static bool names_join(const char *program)
 {
     return program && (strcmp(program, "join") == 0 || strcmp(program, MR_JOIN_PROGRAM) == 0);
@@ -67,7 +61,7 @@ int mr__join_resolve(struct mr_options *o, const struct mr_settings *s, struct b
     if (!has_options && !is_named && !(o->reduce && strcmp(o->reduce, MR_JOIN_PROGRAM) == 0)) return 0;
     bool summarizes = mr__names_summary(o->map) && mr__names_summary(o->reduce);
     const char *problem = summarizes ? check_tables(o, s) : check_options(o, s);
-    if (problem) return refuse(why, problem);
+    if (problem) return mr__refuse(why, "%s", problem);
     if (!summarizes) o->map = o->reduce = MR_JOIN_PROGRAM;
     return 0;
 }
@@ -95,9 +89,9 @@ static int define_keys(struct mr_join *join, const struct mr_settings *s, struct
     int rc = 0;
     for (size_t i = 0; i < s->join.on_n && rc == 0; i++) {
         if (parse_keys(s->join.on[i], lists)) continue;
-        buf_printf(why, "invalid --on '%s': expected COLUMN or COLUMN=COLUMN, or several of these with commas between",
-                   text_show(slice_str(s->join.on[i])).text);
-        rc = -EINVAL;
+        rc = mr__refuse(why,
+                        "invalid --on '%s': expected COLUMN or COLUMN=COLUMN, or several of these with commas between",
+                        text_show(slice_str(s->join.on[i])).text);
     }
     for (int side = 0; side < MR_JOIN_SIDES; side++) {
         join->tables[side].keys = mr__str(buf_slice(&lists[side]));
@@ -117,7 +111,7 @@ int mr__join_define(struct format *f, const struct mr_settings *s, struct buf *w
     join->other.text = f->text;
     if (f->text.encoding) join->other.text.encoding = str_printf("%s", f->text.encoding);
     for (size_t i = 0; i < s->join.with_n; i++) {
-        if (!*s->join.with[i]) return refuse(why, "--with needs a file, a pattern or a directory");
+        if (!*s->join.with[i]) return mr__refuse(why, "--with needs a file, a pattern or a directory");
         SCOPED_TEXT path = file_absolute(s->join.with[i]);
         buf_append(&join->other.paths, path, strlen(path) + 1);
     }

@@ -113,9 +113,7 @@ int mr__grouping_resolve(struct format *f, struct slice header, struct buf *why)
     for (size_t at = 0; rc == 0 && at < q->order.n; at += strlen((const char *)q->order.p + at) + 1) {
         const char *text = (const char *)q->order.p + at;
         const char *problem = add_sort_key(f, &scope, text, &list);
-        if (!problem) continue;
-        buf_printf(why, "invalid --sort-key '%s': %s", text, problem);
-        rc = -EINVAL;
+        if (problem) rc = mr__refuse(why, "invalid --sort-key '%s': %s", text, problem);
     }
     put_bytes(&list, others);
     free(f->table.columns);

@@ -324,8 +324,7 @@ int mr__layout_check_rows(const struct format *f, const char *path, struct slice
                    "numbers in the rows",
                    path, text_show(slice_of(line.text.p, mr__fields_length(d, line.text, 1))).text);
         if (mr__divides_at_blanks(f) || f->separator == (d.csv ? ',' : '\t')) return -EINVAL;
-        buf_printf(why, ", with --field-separator '%s'", text_show(slice_of(&f->separator, 1)).text);
-        return -EINVAL;
+        return mr__refuse(why, ", with --field-separator '%s'", text_show(slice_of(&f->separator, 1)).text);
     }
     return 0;
 }

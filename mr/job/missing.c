@@ -77,9 +77,9 @@ int mr__missing_check(const struct format *f, const char *list, struct buf *why)
         for (int side = 0; !is_known && side < MR_JOIN_SIDES; side++)
             is_known = mr__find_column(item.column, joined, buf_slice(&join->tables[side].header));
         if (is_known) continue;
-        buf_printf(why, "--missing '%s' names no column; correct the name, or put the text of a cell in double quotes",
-                   text_show(item.whole).text);
-        return -EINVAL;
+        return mr__refuse(
+            why, "--missing '%s' names no column; correct the name, or put the text of a cell in double quotes",
+            text_show(item.whole).text);
     }
     return 0;
 }

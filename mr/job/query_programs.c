@@ -111,8 +111,7 @@ int mr__query_resolve(struct mr_options *o, const struct mr_settings *s, struct 
     else if (reads_cells && ((o->input_format != MR_IN_LINES && o->input_format != MR_IN_CSV) || s->record_lines > 1))
         problem = "a summary, --where, --missing and --field-separator blanks read tables; use --input-format lines, "
                   "csv or jsonl, without --record-lines";
-    if (problem) buf_printf(why, "%s", problem);
-    return problem ? -EINVAL : 0;
+    return problem ? mr__refuse(why, "%s", problem) : 0;
 }
 
 bool mr__query_is_sane(const struct job *j)

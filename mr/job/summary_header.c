@@ -63,13 +63,12 @@ static int resolve_ranks(struct mr_query *q, const struct names *found, const st
         enum mr_key_match match = mr__key_resolve(&scope, text, &q->ranks[q->ranks_n++]);
         if (match <= MR_KEY_NAME) continue;
         for (size_t i = 0; i < texts->n; i++) texts->p[i] = texts->p[i] == '\t' ? ',' : texts->p[i];
-        buf_printf(why,
-                   "invalid --sort-key '%s': %s; the summary has the columns '%s', and --by or --compute adds others",
-                   text,
-                   match == MR_KEY_AMBIGUOUS ? MR_KEY_TWO_MEANINGS "give the position in the result, as in 1r"
-                                             : "expected NAME[:OPTS], such as count:r, or a field number",
-                   text_show(headers[0]).text);
-        rc = -EINVAL;
+        rc = mr__refuse(
+            why, "invalid --sort-key '%s': %s; the summary has the columns '%s', and --by or --compute adds others",
+            text,
+            match == MR_KEY_AMBIGUOUS ? MR_KEY_TWO_MEANINGS "give the position in the result, as in 1r"
+                                      : "expected NAME[:OPTS], such as count:r, or a field number",
+            text_show(headers[0]).text);
     }
     for (int form = 0; form < FORMS; form++) buf_free(&texts[form]);
     return rc;

@@ -41,8 +41,7 @@ static int parse_all(struct mr_types *t, const struct format *f, struct buf *why
         const char *expected = parse(&t->v[t->n++], text);
         if (t->n > MR_QUERY_ITEMS_MAX) expected = "fewer types";
         if (!expected) continue;
-        buf_printf(why, "invalid --type '%s': expected %s", text_show(slice_str(text)).text, expected);
-        return -EINVAL;
+        return mr__refuse(why, "invalid --type '%s': expected %s", text_show(slice_str(text)).text, expected);
     }
     return 0;
 }

@@ -291,19 +291,16 @@ static int check_header(struct rows *r, const struct mr_join_table *table)
     if (r->fields == r->width && convert(r) &&
         mr__headers_alike(printed, buf_slice(&table->header), printed, buf_slice(&r->text)))
         return 0;
-    buf_printf(r->scan->why,
-               "the header of %s, '%s', differs from that of the table's first file, '%s'; correct the file", r->name,
-               text_show(header).text, text_show(buf_slice(&table->header)).text);
-    return -EINVAL;
+    return mr__refuse(r->scan->why,
+                      "the header of %s, '%s', differs from that of the table's first file, '%s'; correct the file",
+                      r->name, text_show(header).text, text_show(buf_slice(&table->header)).text);
 }
 
 static int scan_rows(struct rows *r, const struct mr_join_table *table)
 {
     struct slice chunk;
-    if (r->keys->highest > table->width) {
-        buf_printf(r->scan->why, "%s has other columns than the table's first file; correct the file", r->name);
-        return -EINVAL;
-    }
+    if (r->keys->highest > table->width)
+        return mr__refuse(r->scan->why, "%s has other columns than the table's first file; correct the file", r->name);
     set_width(r, table->width);
     r->common->records->minds_totals = true;
     r->common->missing->keys = r->keys->columns;
@@ -371,8 +368,7 @@ static int first_record(struct rows *r, struct slice *text)
 
 static int refuse_first(const struct rows *r, struct slice text, const char *problem)
 {
-    buf_printf(r->scan->why, "%s of %s, '%s', %s", model_of(r), r->name, text_show(text).text, problem);
-    return -EINVAL;
+    return mr__refuse(r->scan->why, "%s of %s, '%s', %s", model_of(r), r->name, text_show(text).text, problem);
 }
 
 /* Many programs write TABs, whatever they have read. The keys of such rows would silently match nothing. */

@@ -45,8 +45,7 @@ static int select_joined(const struct format *f, struct selection *s, struct buf
     if (!f->table.columns || !join->tables[MR_JOIN_INPUT].width) return 0;
     int rc = mr__selection_of_job(f, s, d, buf_slice(&f->table.header), JOINED, why);
     if (rc < 0 || s->highest <= width) return rc;
-    buf_printf(why, "%s selects column %u, but " JOINED " have only %u", s->option, s->highest, width);
-    return -EINVAL;
+    return mr__refuse(why, "%s selects column %u, but " JOINED " have only %u", s->option, s->highest, width);
 }
 
 int mr__join_summary_plan(struct format *f, struct buf *why)

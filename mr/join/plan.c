@@ -48,9 +48,8 @@ static int learn_other(const struct format *f, struct plan *plan, struct mr_join
 {
     int rc = learn(f, MR_JOIN_OTHER, plan, table, output_header, why);
     if (rc < 0 || table->width || (f->table.join.kind == MR_JOIN_ANTI && !f->text.header)) return rc;
-    buf_printf(why, "--with %s is empty, so its columns are unknown; check that it was written completely",
-               mr__input_name(&plan->files[0]));
-    return -EINVAL;
+    return mr__refuse(why, "--with %s is empty, so its columns are unknown; check that it was written completely",
+                      mr__input_name(&plan->files[0]));
 }
 
 /* The other table must exist and have its key columns. */
@@ -158,8 +157,7 @@ static int refuse_summary(struct slice problem, struct buf *why)
         buf_printf(why, "%.*s; a summary skips no row of --with, but a join can:", (int)problem.n, problem.p);
     else
         buf_printf(why, "a summary keeps the table of --with in memory, where it does not fit; raise --memory, or");
-    buf_printf(why, " join first with --app join, and summarize after --then");
-    return -EINVAL;
+    return mr__refuse(why, " join first with --app join, and summarize after --then");
 }
 
 static int choose_method(struct job *j, uint64_t split_bytes, const struct plan_options *how, struct plan *input,

@@ -113,15 +113,11 @@ static int resolve_keys(struct job *j, struct slice header, struct buf *why)
     int rc = 0;
     for (uint32_t i = 0; rc == 0 && i < f->order.keys_n; i++)
         if (f->table.key_texts[i]) rc = resolve_key(f, i, &scope, why);
-    if (rc == 0 && !order_by_value(f)) {
-        buf_printf(why, "--sort-key may name at most %u columns", MR_SORT_KEYS_MAX);
-        rc = -EINVAL;
-    }
+    if (rc == 0 && !order_by_value(f)) rc = mr__refuse(why, "--sort-key may name at most %u columns", MR_SORT_KEYS_MAX);
     bool groups =
         mr__program_is_built_in(j->reduce) && strcmp(j->reduce, "sort") != 0 && strcmp(j->reduce, "identity") != 0;
     if (rc < 0 || !groups || !mr__order_separates_keys(f)) return rc;
-    buf_printf(why, "the first --sort-key lies outside the key; sort the result with --then --app sort");
-    return -EINVAL;
+    return mr__refuse(why, "the first --sort-key lies outside the key; sort the result with --then --app sort");
 }
 
 /* ---- the header of the parts ---- */
@@ -178,18 +174,16 @@ static int select_names(const struct format *f, struct selection *selection, str
     int rc = mr__selection_of_job(f, selection, mr__input_dialect(f), *header, f->table.source, why);
     selection->pads = false;
     if (rc < 0 || !mr__has_names(f) || mr__selection_apply(selection, header)) return rc;
-    buf_printf(why, "%s selects column %u, but the header of %s is '%s'; check --field-separator",
-               mr__selection_option(f), selection->highest, f->table.source, text_show(*header).text);
-    return -EINVAL;
+    return mr__refuse(why, "%s selects column %u, but the header of %s is '%s'; check --field-separator",
+                      mr__selection_option(f), selection->highest, f->table.source, text_show(*header).text);
 }
 
 /* A failed export leaves an empty file. A job of a chain may print nothing, and a directory may have no new file. */
 int mr__header_refuse_absence(const struct format *f, const struct plan *plan, struct buf *why)
 {
     if (!f->text.header || !mr__uses_cells(f) || !plan->files_n || f->chain.exact_csv || f->chain.exact_lines) return 0;
-    buf_printf(why, "%s is empty, and no input has a header; check that it was written completely",
-               mr__input_name(plan->files));
-    return -EINVAL;
+    return mr__refuse(why, "%s is empty, and no input has a header; check that it was written completely",
+                      mr__input_name(plan->files));
 }
 
 int mr__header_plan(struct job *j, struct plan *plan, struct buf *why)
@@ -253,15 +247,15 @@ int mr__header_check(const struct program *map, const struct program_context *c,
                               : mr__headers_equal(dialect, header, first))
         return 0;
     if (mr__app_scans_text(map->app) && !t->columns && !t->copies_header && !mr__filters(f)) return 0;
-    buf_printf(why,
-               "the header of %s, '%s', differs from that of %s, '%s'; correct the file, or select the columns by name "
-               "with %s%s",
-               c->path, text_show(header).text, t->source, text_show(first).text,
-               filters_by_number(f)       ? "--where"
-               : mr__groups_whole_rows(f) ? "--columns"
-                                          : mr__selection_option(f),
-               map->command || map->shared ? " in a job before this one" : "");
-    return -EINVAL;
+    return mr__refuse(
+        why,
+        "the header of %s, '%s', differs from that of %s, '%s'; correct the file, or select the columns by name "
+        "with %s%s",
+        c->path, text_show(header).text, t->source, text_show(first).text,
+        filters_by_number(f)       ? "--where"
+        : mr__groups_whole_rows(f) ? "--columns"
+                                   : mr__selection_option(f),
+        map->command || map->shared ? " in a job before this one" : "");
 }
 
 uint32_t mr__header_last_used(const struct mr_app *app, const struct selection *selection, const struct mr_rows *rows)
@@ -327,11 +321,11 @@ static int check_header_has_names(struct mr_rows *rows, struct buf *why)
     for (const struct mr_column *c = rows->columns + rows->conditions_n; c < rows->columns + rows->columns_n; c++) {
         struct slice cell = c->evidence.column <= line.fields ? text_trim(mr__rows_cell(rows, line, c)) : slice_str("");
         if (!mr__is_number(cell) || is_used_as_name(rows, cell)) continue;
-        buf_printf(why,
-                   "--header leaves out the first line of %s, '%s', which has a number where a name belongs; omit "
-                   "--header if it is data, or else give the columns by their names",
-                   rows->task->path, text_show(header).text);
-        return -EINVAL;
+        return mr__refuse(
+            why,
+            "--header leaves out the first line of %s, '%s', which has a number where a name belongs; omit "
+            "--header if it is data, or else give the columns by their names",
+            rows->task->path, text_show(header).text);
     }
     return 0;
 }

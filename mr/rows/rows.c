@@ -74,9 +74,8 @@ static int type_condition(struct mr_rows *r, const struct mr_condition *c, struc
     }
     SCOPED_BUF problem = {0};
     if (type && mr__type_bound(type, &value, &column->typed_bound, &problem)) return 0;
-    buf_printf(why, "invalid --where '%s': %s", text_show(slice_str(c->text)).text,
-               type ? (const char *)problem.p : "expected " MR_EXPECTED_BOUND);
-    return -EINVAL;
+    return mr__refuse(why, "invalid --where '%s': %s", text_show(slice_str(c->text)).text,
+                      type ? (const char *)problem.p : "expected " MR_EXPECTED_BOUND);
 }
 
 static int open_conditions(struct mr_rows *r, struct mr_query *q, struct slice header, struct buf *why)
@@ -244,9 +243,9 @@ static int check_spaces(const struct mr_rows *r, uint32_t last, struct slice chu
     size_t at = mr__blanks_find_run(r->dialect, chunk, last);
     if (at == chunk.n) return 0;
     mr__split_locate(r->in, r->task->path, offset + at, why);
-    buf_printf(why, " has a leading or repeated space, which would move the later columns; --field-separator blanks "
-                    "divides lines as awk does");
-    return -EINVAL;
+    return mr__refuse(why,
+                      " has a leading or repeated space, which would move the later columns; --field-separator blanks "
+                      "divides lines as awk does");
 }
 
 /* In plain text, a quotation may well span several lines. Where rows have one width, that shows such a cut. */
@@ -261,14 +260,13 @@ static int check_quotes(const struct mr_rows *r, uint32_t last, struct slice chu
         at = mr__fields_find_cut(separator = ',', chunk, 0, true);
     if (at == chunk.n) return 0;
     mr__split_locate(r->in, r->task->path, offset + at, why);
-    buf_printf(why,
-               " has a quoted field that would be cut at a separator or line end; use --input-format csv%s, or "
-               "--raw-input if quotes are data",
-               separator == '\t'  ? " --field-separator '\\t'"
-               : separator == ' ' ? " and count each quoted field as one column, keep awk's columns with "
-                                    "--field-separator blanks"
-                                  : "");
-    return -EINVAL;
+    return mr__refuse(why,
+                      " has a quoted field that would be cut at a separator or line end; use --input-format csv%s, or "
+                      "--raw-input if quotes are data",
+                      separator == '\t'  ? " --field-separator '\\t'"
+                      : separator == ' ' ? " and count each quoted field as one column, keep awk's columns with "
+                                           "--field-separator blanks"
+                                         : "");
 }
 
 int mr__rows_next(struct mr_rows *r, uint32_t last, bool minds_quotes, struct slice *chunk, uint64_t *offset,

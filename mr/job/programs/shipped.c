@@ -51,25 +51,19 @@ static int check_file(const struct shipped *earlier, const char *given, const ch
 int mr__shipped_check_output(const struct job *j, const char *output, struct buf *why)
 {
     SCOPED_TEXT copy = str_printf("%s", output), parent = j->files.count ? realpath(dirname(copy), NULL) : NULL;
-    int rc = 0;
-    for (uint32_t i = 0; parent && i < j->files.count && rc == 0; i++) {
+    for (uint32_t i = 0; parent && i < j->files.count; i++) {
         SCOPED_TEXT path = realpath(j->files.paths[i], NULL);
-        if (path && strncmp(parent, path, strlen(path)) == 0 && strchr("/", parent[strlen(path)])) {
-            buf_printf(why, "the output is inside --file %s; choose an --output outside it", j->files.paths[i]);
-            rc = -EINVAL;
-        }
+        if (path && strncmp(parent, path, strlen(path)) == 0 && strchr("/", parent[strlen(path)]))
+            return mr__refuse(why, "the output is inside --file %s; choose an --output outside it", j->files.paths[i]);
     }
-    return rc;
+    return 0;
 }
 
 int mr__shipped_make(const struct mr_settings *s, struct shipped *out, struct buf *why)
 {
     *out = (struct shipped){0};
     if (!s || s->files_n == 0) return 0;
-    if (s->files_n > MR_SHIPPED_MAX) {
-        buf_printf(why, "--file may be given at most %u times", MR_SHIPPED_MAX);
-        return -EINVAL;
-    }
+    if (s->files_n > MR_SHIPPED_MAX) return mr__refuse(why, "--file may be given at most %u times", MR_SHIPPED_MAX);
     out->paths = xcalloc(s->files_n, sizeof *out->paths);
     for (size_t i = 0; i < s->files_n; i++) {
         char *path = file_absolute(s->files[i]);
