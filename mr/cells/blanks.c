@@ -1,5 +1,5 @@
-/* blanks.c - see blanks.h. */
-#include "mr/cells/blanks.h"
+/* blanks.c - divides records at runs of blanks (fields.h). */
+#include "mr/cells/fields.h"
 
 #include "mr/util.h"
 

@@ -2,7 +2,6 @@
 #include "mr/cells/ere.h"
 
 #include <ctype.h>
-#include <stdlib.h>
 
 #include "mr/cells/unicode.h"
 #include "mr/util.h"

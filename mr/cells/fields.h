@@ -84,4 +84,12 @@ bool mr__put_between_tabs(struct buf *out, struct slice value, bool quotes);
 /* Appends a record with another separator. Returns false if a field has that separator and cannot be quoted. */
 bool mr__fields_convert(struct dialect from, struct slice record, uint8_t separator, struct buf *out);
 
+/* blanks.c divides records at runs of spaces and TABs, as awk does. The separator of the dialect must be a space. */
+
+/* Appends the fields of a record with one space between them, and returns their number. */
+size_t mr__blanks_squeeze(struct dialect d, struct slice record, struct buf *out);
+
+/* Returns the offset of the first line in which a further space moves one of the first `fields`, or lines.n. */
+size_t mr__blanks_find_run(struct dialect d, struct slice lines, uint32_t fields);
+
 #endif

@@ -27,7 +27,7 @@ bool mr__handoff_takes_columns(const struct job *j);
  * Returns true if the source of `source` may have more for it. */
 bool mr__handoff_resolve(const struct job *source, struct job *later, struct buf *words);
 
-/* Returns true unless the input of the job `later` is known to have no row of totals (rows/last_row.h). */
+/* Returns true unless the input of the job `later` is known to have no row of totals (rows/last_row.c). */
 bool mr__handoff_may_have_totals(const struct stage *stages, uint32_t later);
 
 /* Completes both jobs after `later` was made from those options. `asked_for_raw` says that the user gave it

@@ -7,7 +7,7 @@
 #include "mr/cells/decode.h"
 #include "mr/define/programs.h"
 #include "mr/define/validate.h"
-#include "mr/job/extras.h"
+#include "mr/job/job.h"
 #include "mr/job/join.h"
 #include "mr/job/programs/shipped.h"
 #include "mr/job/query.h"

@@ -1,4 +1,4 @@
-/* extras.c - see extras.h.
+/* extras.c - encodes the settings of a job (job.h) beyond those of struct mr_options.
  *
  * The *extras* are u32 map tasks; u8 force, normalize text, raw input, header, mapper sorts, map-only, compression;
  * bytes32 encoding; u8 n, n x (u32 start field, start character, end field, end character, flags of
@@ -44,7 +44,7 @@
  * in a chain may still end with a row of totals (absent in stored jobs).
  *
  * Tag 30 is the u64 split size of a plan whose cuts in CSV files are guesses. */
-#include "mr/job/extras.h"
+#include "mr/job/job.h"
 
 #include "mr/job/join.h"
 #include "mr/job/programs/shipped.h"
@@ -88,9 +88,23 @@ enum tag {
     TAG_GUESSED_STEP = 30,
 };
 
-static void code_switch(struct codec c, bool *on)
+/* Any other tag is unknown. */
+static void code_switch(struct codec c, unsigned tag, struct job *j)
 {
-    if (c.reads || *on) code_at_most(c, *on, 1);
+    struct format *f = &j->format;
+    bool *const switches[] = {
+        [TAG_STATEFUL] = &f->stateful,
+        [TAG_PIPEFAIL] = &f->pipefail,
+        [TAG_BACKUP_ATTEMPTS] = &f->backup_attempts,
+        [TAG_STREAMS_FILES] = &f->streams_files,
+        [TAG_REMOVES_KEYS] = &f->order.removes_keys,
+        [TAG_SELECTS] = &j->planning.selects,
+        [TAG_HIDES_ROWS] = &f->chain.hides_rows,
+        [TAG_TOTALS] = &f->chain.may_have_totals,
+    };
+    bool *on = tag < sizeof switches / sizeof *switches ? switches[tag] : NULL;
+    codec_expect(c, on);
+    if (on && (c.reads || *on)) code_at_most(c, *on, 1);
 }
 
 static void code_records(struct codec c, struct format *f)
@@ -175,8 +189,7 @@ static void code_command(struct codec c, struct job *j)
     struct slice words = buf_slice(&j->command);
     code_rest(c, words);
     codec_expect(c, words.n > 0 && words.p[words.n - 1] == 0);
-    if (!c.reads) return;
-    put_bytes(&j->command, words);
+    if (c.reads) put_bytes(&j->command, words);
 }
 
 /* Writes nothing for a default value or an unknown tag. */
@@ -195,20 +208,8 @@ static void code_field(struct codec c, unsigned tag, struct job *j)
     case TAG_FILES:
         if (c.reads || j->files.count) mr__shipped_code(c, &j->files);
         break;
-    case TAG_STATEFUL:
-        code_switch(c, &f->stateful);
-        break;
     case TAG_CHAIN:
         code_chain(c, &f->chain);
-        break;
-    case TAG_PIPEFAIL:
-        code_switch(c, &f->pipefail);
-        break;
-    case TAG_BACKUP_ATTEMPTS:
-        code_switch(c, &f->backup_attempts);
-        break;
-    case TAG_STREAMS_FILES:
-        code_switch(c, &f->streams_files);
         break;
     case TAG_GRACE:
         if (c.reads || f->grace_ms) code_u32(c, f->grace_ms);
@@ -219,12 +220,6 @@ static void code_field(struct codec c, unsigned tag, struct job *j)
         break;
     case TAG_EACH:
         code_command(c, j);
-        break;
-    case TAG_REMOVES_KEYS:
-        code_switch(c, &f->order.removes_keys);
-        break;
-    case TAG_SELECTS:
-        code_switch(c, &j->planning.selects);
         break;
     case TAG_JOIN:
         if (c.reads || mr__joins(f)) mr__join_code(c, f);
@@ -244,20 +239,14 @@ static void code_field(struct codec c, unsigned tag, struct job *j)
     case TAG_QUERY:
         if (c.reads || f->table.query) mr__query_code(c, f);
         break;
-    case TAG_HIDES_ROWS:
-        code_switch(c, &f->chain.hides_rows);
-        break;
     case TAG_RULES:
         code_rules(c, &f->table);
-        break;
-    case TAG_TOTALS:
-        code_switch(c, &f->chain.may_have_totals);
         break;
     case TAG_GUESSED_STEP:
         if (c.reads || j->planning.guessed_step) code_u64(c, j->planning.guessed_step);
         break;
     default:
-        codec_expect(c, false);
+        code_switch(c, tag, j);
     }
 }
 

@@ -27,10 +27,7 @@ void mr__heavy_offer(struct heavy *h, const struct heavy_key *k)
 
 static void close_group(struct heavy_watch *w)
 {
-    if (w->values <= w->floor) {
-        w->values = w->bytes = 0;
-        return;
-    }
+    if (w->values <= w->floor) return;
     struct heavy_key k = {.n = (uint32_t)min_u64(w->key.n, MR_HEAVY_KEY),
                           .whole = (uint32_t)w->key.n,
                           .values = w->values,
@@ -38,7 +35,6 @@ static void close_group(struct heavy_watch *w)
     if (k.n) memcpy(k.key, w->key.p, k.n);
     mr__heavy_offer(w->out, &k);
     if (w->out->n == MR_HEAVY_KEYS) w->floor = lightest(w->out)->values;
-    w->values = w->bytes = 0;
 }
 
 static bool watched_next(struct sorted *s, struct slice *key, struct slice *value)
@@ -50,6 +46,7 @@ static bool watched_next(struct sorted *s, struct slice *key, struct slice *valu
     }
     if (!w->values || !slice_eq(buf_slice(&w->key), *key)) {
         close_group(w);
+        w->values = w->bytes = 0;
         buf_clear(&w->key);
         put_bytes(&w->key, *key);
     }

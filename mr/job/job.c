@@ -4,7 +4,6 @@
 #include <stdlib.h>
 
 #include "io/io.h"
-#include "mr/job/extras.h"
 #include "mr/job/join.h"
 #include "mr/job/programs/shipped.h"
 #include "mr/job/query.h"

@@ -70,4 +70,9 @@ static inline uint32_t mr__job_part_of_task(const struct job *j, uint32_t no)
     return no < j->maps ? (uint32_t)((uint64_t)no * j->reducers / j->maps) : 0;
 }
 
+/* Returns the built-in program, other than sum, that gets the mapper's values. */
+enum mr_summary mr__job_summary(const struct job *j);
+/* Codes the settings beyond those of struct mr_options, after all other fields. Reading fails if one is invalid. */
+void mr__extras_code(struct codec c, struct job *j);
+
 #endif

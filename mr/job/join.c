@@ -2,7 +2,6 @@
 #include "mr/job/join.h"
 
 #include <fnmatch.h>
-#include <stdlib.h>
 
 #include "mr/job/columns.h"
 #include "mr/job/query.h"

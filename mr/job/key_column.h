@@ -6,7 +6,7 @@
 #ifndef QFS_MR_JOB_KEY_COLUMN_H
 #define QFS_MR_JOB_KEY_COLUMN_H
 
-#include "mr/job/format.h"
+#include "mr/job/columns.h"
 
 struct mr_key_scope {
     struct dialect dialect;
@@ -33,5 +33,9 @@ enum mr_key_match mr__key_resolve(const struct mr_key_scope *scope, const char *
 /* Sets the sort keys, and puts their columns after those of --by. It is called without a header when the job is
  * defined, and again when one is known. Returns 0, or -EINVAL and `why`. */
 int mr__grouping_resolve(struct format *f, struct slice header, struct buf *why);
+
+/* Names the columns of a summary's result, and finds those that its --sort-key names. `names` is the result of applying
+ * the selection to the first header. Without a selection, the options name them. Returns 0, or -EINVAL and `why`. */
+int mr__summary_header_plan(struct format *f, const struct selection *selection, struct slice names, struct buf *why);
 
 #endif

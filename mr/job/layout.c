@@ -3,7 +3,7 @@
 
 #include <strings.h>
 
-#include "mr/cells/blanks.h"
+#include "mr/cells/fields.h"
 #include "mr/job/columns.h"
 #include "mr/job/warning.h"
 #include "mr/job/query.h"
@@ -294,16 +294,9 @@ static size_t find_other_width(const struct format *f, struct slice header, stru
     struct slice row;
     for (uint32_t rows = 0; rows < RIVAL_LINES && w.at < text.n && next_record(&s, &w, true, &row);) {
         if (text_trim(row).n == 0 || (row.p[0] == '#' && header.p[0] == '#')) continue;
-        if (w.dialect.blanks) {
-            buf_clear(&squeezed);
-            mr__blanks_squeeze(mr__input_dialect(f), row, &squeezed);
-            row = buf_slice(&squeezed);
-        }
+        row = mr__squeezed(f, row, &squeezed);
         size_t fields = mr__fields_count(w.dialect, row);
-        if (fields >= named && mr__fields_filled(w.dialect, row) <= width) {
-            other = 0;
-            break;
-        }
+        if (fields >= named && mr__fields_filled(w.dialect, row) <= width) return 0;
         if (rows++ == 0 || fields + 1 == named) other = fields;
     }
     return other;

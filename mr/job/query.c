@@ -116,15 +116,14 @@ static const char *parse_figures(struct mr_query *q, struct buf *columns)
     return NULL;
 }
 
-static const char *parse_bound(struct mr_condition *c, enum number_style style)
+static void parse_bound(struct mr_condition *c, enum number_style style)
 {
     struct slice plain = c->value;
     if (style == NUMBERS_POINT || style == NUMBERS_COMMA) mr__number_read(style, &plain, &c->digits, &(unsigned){0});
     c->is_time = mr__time_read(c->value, NULL, &c->time) == MR_TIME_VALID;
-    if (mr__decimal_parse(plain, &c->number)) return NULL;
+    if (mr__decimal_parse(plain, &c->number)) return;
     c->test = MR_TEST_DATE;
     c->needs_type = !c->is_time;
-    return NULL;
 }
 
 static const char *parse_condition(struct mr_condition *c, const char *text, enum number_style style,
@@ -151,7 +150,8 @@ static const char *parse_condition(struct mr_condition *c, const char *text, enu
         if (c->test == MR_TEST_TEXT && *value && strchr("=<>~", *value))
             return "one of =, !=, <, <=, >, >=, ~ and !~; for text that starts with such a character, use ~";
         c->is_number = c->test == MR_TEST_TEXT && mr__decimal_parse(c->value, &c->number);
-        return c->test == MR_TEST_NUMBER ? parse_bound(c, style) : NULL;
+        if (c->test == MR_TEST_NUMBER) parse_bound(c, style);
+        return NULL;
     }
     return "a column, one of =, !=, <, <=, >, >=, ~ and !~, and a value, in quotes for the shell: 'price>10'";
 }
@@ -203,26 +203,6 @@ static int parse_conditions(const struct format *f, struct buf *why)
     return rc;
 }
 
-/* The columns of a job that was decoded are complete. */
-static int parse_options(struct format *f, bool is_new, struct buf *why)
-{
-    struct mr_query *q = f->table.query;
-    SCOPED_BUF columns = {0};
-    int rc = q->where.n ? parse_conditions(f, why) : 0;
-    if (rc == 0 && q->missing && mr__fields_count(MR_COMMAS, slice_str(q->missing)) > MR_QUERY_ITEMS_MAX)
-        rc = verdict("--missing", q->missing, TOO_MANY, why);
-    if (rc == 0 && q->by) rc = verdict("--by", q->by, parse_keys(q, &columns), why);
-    if (rc == 0 && q->compute) rc = verdict("--compute", q->compute, parse_figures(q, &columns), why);
-    bool defines_groups = rc == 0 && is_new && mr__sorts_groups(f);
-    if (defines_groups && f->table.columns) buf_printf(&columns, ",%s", f->table.columns);
-    if (q->compute || defines_groups) {
-        free(f->table.columns);
-        f->table.columns = columns.n ? mr__str(buf_slice(&columns)) : NULL;
-    }
-    if (q->compute && !mr__joins(f)) f->table.join.quotes = mr__has_quotes(f) || mr__writes_csv(f);
-    return defines_groups ? mr__grouping_resolve(f, slice_str(""), why) : rc;
-}
-
 static void add_columns(const struct format *f, struct buf *list)
 {
     const struct mr_query *q = f->table.query;
@@ -262,9 +242,24 @@ static int collect_paths(struct format *f, struct buf *why)
     return verdict("columns", (const char *)list.p, expected, why);
 }
 
+/* The columns of a job that was decoded are complete. */
 static int parse(struct format *f, bool is_new, struct buf *why)
 {
-    int rc = parse_options(f, is_new, why);
+    struct mr_query *q = f->table.query;
+    SCOPED_BUF columns = {0};
+    int rc = q->where.n ? parse_conditions(f, why) : 0;
+    if (rc == 0 && q->missing && mr__fields_count(MR_COMMAS, slice_str(q->missing)) > MR_QUERY_ITEMS_MAX)
+        rc = verdict("--missing", q->missing, TOO_MANY, why);
+    if (rc == 0 && q->by) rc = verdict("--by", q->by, parse_keys(q, &columns), why);
+    if (rc == 0 && q->compute) rc = verdict("--compute", q->compute, parse_figures(q, &columns), why);
+    bool defines_groups = rc == 0 && is_new && mr__sorts_groups(f);
+    if (defines_groups && f->table.columns) buf_printf(&columns, ",%s", f->table.columns);
+    if (q->compute || defines_groups) {
+        free(f->table.columns);
+        f->table.columns = columns.n ? mr__str(buf_slice(&columns)) : NULL;
+    }
+    if (q->compute && !mr__joins(f)) f->table.join.quotes = mr__has_quotes(f) || mr__writes_csv(f);
+    if (defines_groups) rc = mr__grouping_resolve(f, slice_str(""), why);
     return rc == 0 && f->input == MR_IN_JSONL ? collect_paths(f, why) : rc;
 }
 

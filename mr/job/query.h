@@ -105,6 +105,15 @@ static inline struct dialect mr__record_dialect(const struct format *f)
     return d;
 }
 
+/* With --field-separator blanks, the result has single spaces and lies in `space`. Otherwise it is the record. */
+static inline struct slice mr__squeezed(const struct format *f, struct slice record, struct buf *space)
+{
+    if (!mr__divides_at_blanks(f)) return record;
+    buf_clear(space);
+    mr__blanks_squeeze(mr__input_dialect(f), record, space);
+    return buf_slice(space);
+}
+
 /* Returns the number of sorted pairs that the job needs. */
 static inline uint64_t mr__limit(const struct format *f)
 {

@@ -1,7 +1,6 @@
 /* query_programs.c - checks that a query (query.h) suits the programs and the other options of its job. */
 #include <ctype.h>
 #include <fnmatch.h>
-#include <stdlib.h>
 
 #include "mr/job/query.h"
 #include "mr/util.h"

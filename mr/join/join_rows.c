@@ -12,7 +12,7 @@
 #include "mr/job/key_text.h"
 #include "mr/job/warning.h"
 #include "mr/input/diagnose.h"
-#include "mr/rows/last_row.h"
+#include "mr/rows/rows.h"
 #include "mr/util.h"
 
 struct rows {
@@ -22,7 +22,7 @@ struct rows {
     const char *name;
     struct split_reader *in;
     struct dialect dialect;
-    struct selection *keys;
+    struct selection keys;
     struct mr_rows *common;
     size_t width;
     bool *is_key;                    /* by column */
@@ -44,21 +44,19 @@ static int open_rows(struct rows *r, const struct mr_join_scan *scan, const stru
 {
     struct slice header;
     *r = (struct rows){.scan = scan, .join = &scan->format->table.join, .name = mr__input_name(file)};
-    r->keys = xcalloc(1, sizeof *r->keys);
     r->format = mr__join_format(scan->format, scan->side);
     int rc = mr__split_open(file, offset, length, &r->format, &r->in, scan->why);
     if (rc < 0) return rc;
     r->dialect = mr__input_dialect(mr__split_format(r->in));
     if (!mr__split_header_text(r->in, &header) && r->format.text.header) return 0;
-    return mr__selection_open("--on", r->keys, r->dialect, r->format.table.columns, header, r->name, scan->why);
+    return mr__selection_open("--on", &r->keys, r->dialect, r->format.table.columns, header, r->name, scan->why);
 }
 
 static void close_rows(struct rows *r)
 {
     if (r->in) mr__warnings_merge(r->scan->warnings, mr__split_warnings(r->in));
     mr__split_close(r->in);
-    mr__selection_free(r->keys);
-    free(r->keys);
+    mr__selection_free(&r->keys);
     mr__join_summary_free(r->summary);
     free(r->is_key);
     free(r->starts);
@@ -70,14 +68,12 @@ static void close_rows(struct rows *r)
 
 static void set_width(struct rows *r, size_t width)
 {
-    check(!r->starts && r->keys->highest <= width);
+    check(!r->starts && r->keys.highest <= width);
     r->width = width;
     r->starts = xcalloc(width + 1, sizeof *r->starts);
     r->is_key = xcalloc(width, sizeof *r->is_key);
-    for (size_t i = 0; i < r->keys->count; i++) r->is_key[r->keys->columns[i] - 1] = true;
+    for (size_t i = 0; i < r->keys.count; i++) r->is_key[r->keys.columns[i] - 1] = true;
 }
-
-static const char *model_of(const struct rows *r) { return r->format.text.header ? "the header" : "the first row"; }
 
 /* ---- one row ---- */
 
@@ -171,15 +167,15 @@ static bool find_key(struct rows *r, struct slice *key)
 {
     bool has_types = r->common->types->n;
     buf_clear(&r->key);
-    for (size_t i = 0; i < r->keys->count; i++) {
-        const size_t *start = &r->starts[r->keys->columns[i] - 1];
+    for (size_t i = 0; i < r->keys.count; i++) {
+        const size_t *start = &r->starts[r->keys.columns[i] - 1];
         struct slice cell = slice_sub(r->record, start[0], start[1] - start[0] - 1);
         if (!r->common->records->is_ascii || !mr__is_bare_key(cell))
-            cell = mr__key_text(&r->format, r->dialect, cell, r->keys->count == 1 && !has_types ? &r->key : &r->space);
-        if (has_types && !mr__rows_spell(r->common, r->keys->columns[i], MR_SPELL_COMMON, &cell, (struct slice){0}))
+            cell = mr__key_text(&r->format, r->dialect, cell, r->keys.count == 1 && !has_types ? &r->key : &r->space);
+        if (has_types && !mr__rows_spell(r->common, r->keys.columns[i], MR_SPELL_COMMON, &cell, (struct slice){0}))
             return false;
         *key = cell;
-        if (cell.n == 0 || (r->keys->count == 1 && !has_types)) return true;
+        if (cell.n == 0 || (r->keys.count == 1 && !has_types)) return true;
         if (i) put_u8(&r->key, '\t');
         mr__put_between_tabs(&r->key, cell, true);
     }
@@ -261,7 +257,7 @@ static int give_row(struct rows *r)
     if (r->fields < r->width) divide(r, mr__rows_fill(common, r->record));
     if (r->fields != r->width && mr__rows_has_other_width(common, r->record, r->fields, r->width))
         return skip_or_fail(r);
-    if (r->fields < r->keys->highest) return refuse_row(r, "lacks a column of --on");
+    if (r->fields < r->keys.highest) return refuse_row(r, "lacks a column of --on");
     if (query && (common->conditions_n || query->missing)) {
         struct mr_line line = {r->record.p, r->starts, r->fields, r->record.n};
         enum mr_verdict verdict = mr__rows_filter(common, line);
@@ -299,13 +295,13 @@ static int check_header(struct rows *r, const struct mr_join_table *table)
 static int scan_rows(struct rows *r, const struct mr_join_table *table)
 {
     struct slice chunk;
-    if (r->keys->highest > table->width)
+    if (r->keys.highest > table->width)
         return mr__refuse(r->scan->why, "%s has other columns than the table's first file; correct the file", r->name);
     set_width(r, table->width);
     r->common->records->minds_totals = true;
-    r->common->missing->keys = r->keys->columns;
-    r->common->missing->keys_n = r->keys->count;
-    if (mr__summarizes(r->scan->format)) r->summary = mr__join_summary_new(r->common, r->scan->side, r->keys);
+    r->common->missing->keys = r->keys.columns;
+    r->common->missing->keys_n = r->keys.count;
+    if (mr__summarizes(r->scan->format)) r->summary = mr__join_summary_new(r->common, r->scan->side, &r->keys);
     int rc = check_header(r, table);
     if (rc == 0) rc = mr__split_reach(r->in, r->scan->progress, r->scan->arg, r->scan->why);
     while (rc == 0 && (rc = mr__rows_next(r->common, UINT32_MAX, true, &chunk, &r->offset, r->scan->why)) > 0) {
@@ -341,7 +337,7 @@ int mr__join_scan(const struct mr_join_scan *scan, const struct input_file *file
     if (scan->task && scan->side == MR_JOIN_INPUT) common.account = mr__account_of(scan->task->counters, scan->format);
     r.common = &common;
     if (rc == 0) rc = mr__rows_open(&common, scan->side, scan->why);
-    if (rc == 0 && r.keys->count && table->width) rc = scan_rows(&r, table);
+    if (rc == 0 && r.keys.count && table->width) rc = scan_rows(&r, table);
     rc = mr__rows_close(&common, rc, scan->why);
     count_other_cells(scan, &other);
     mr__account_clear(&other);
@@ -368,7 +364,8 @@ static int first_record(struct rows *r, struct slice *text)
 
 static int refuse_first(const struct rows *r, struct slice text, const char *problem)
 {
-    return mr__refuse(r->scan->why, "%s of %s, '%s', %s", model_of(r), r->name, text_show(text).text, problem);
+    return mr__refuse(r->scan->why, "%s of %s, '%s', %s", r->format.text.header ? "the header" : "the first row",
+                      r->name, text_show(text).text, problem);
 }
 
 /* Many programs write TABs, whatever they have read. The keys of such rows would silently match nothing. */
@@ -384,11 +381,11 @@ static int learn_from(struct rows *r, struct slice text, struct mr_join_table *t
     size_t width = mr__fields_count(r->dialect, text);
     if (is_result_with_tabs(r, text))
         return refuse_first(r, text, "has a TAB in its first field; give the job before the join --output-format csv");
-    if (width < r->keys->highest) return refuse_first(r, text, "lacks a column of --on; check --field-separator");
+    if (width < r->keys.highest) return refuse_first(r, text, "lacks a column of --on; check --field-separator");
     if ((r->format.text.header ? text.n : width) >= MR_JOIN_COLUMNS_MAX)
         return refuse_first(r, text, "is too long for a join; check the file's line ends");
     struct slice first = slice_of(text.p, mr__fields_length(r->dialect, text, 1));
-    if (r->keys->columns[0] == 1 && mr__diagnose_grep_prefix(r->name, first, r->scan->why) < 0) return -EINVAL;
+    if (r->keys.columns[0] == 1 && mr__diagnose_grep_prefix(r->name, first, r->scan->why) < 0) return -EINVAL;
     set_width(r, width);
     table->width = (uint32_t)width;
     for (size_t column = 0; column < width; column++) table->printed += is_printed(r, column);

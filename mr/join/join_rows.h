@@ -8,6 +8,7 @@
 #include "mr/plan/split.h"
 #include "mr/job/account.h"
 #include "mr/join/join_summary.h"
+#include "mr/task/kind.h"
 
 struct mr_join_scan {
     const struct format *format; /* of the job */
@@ -41,5 +42,10 @@ void mr__join_put_unmatched(struct buf *line, const struct mr_join *join, struct
 /* plan.c: plans both tables like mr__plan_with(), chooses the method, and completes the job's format. */
 int mr__join_plan(struct job *j, const struct mr_options *o, uint64_t split_bytes, const struct plan_options *how,
                   struct plan *out, struct buf *why);
+
+/* reduce.c: `space` has the memory for the other table's rows of one key, and names the file to which they spill.
+ * Returns 0, or a negative error and `why`. */
+int mr__join_reduce(const struct program_context *c, const struct merge_options *space, struct sorted *in,
+                    struct sink *out, struct buf *why);
 
 #endif

@@ -7,7 +7,7 @@
 
 #include "mr/job/key_text.h"
 #include "mr/rows/summary.h"
-#include "mr/job/summary_header.h"
+#include "mr/job/key_column.h"
 #include "mr/job/totals.h"
 #include "mr/util.h"
 

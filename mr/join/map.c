@@ -1,10 +1,13 @@
-/* map.c - the map tasks of a join (tasks.h). */
+/* map.c - the map tasks of a join (job/join.h).
+ *
+ * In a join that shuffles, a pair's value is a byte for its table (enum mr_join_side) and the row's text. For the
+ * input, the row's place lies between them, as three varints. The other table has the first map tasks, so its rows of
+ * a key reach the reducer before those of the input. */
 #include <stdlib.h>
 
 #include "mr/input/source.h"
 #include "mr/job/join.h"
 #include "mr/join/join_rows.h"
-#include "mr/join/tasks.h"
 #include "mr/task/skip.h"
 #include "mr/cells/varint.h"
 #include "mr/join/lookup.h"

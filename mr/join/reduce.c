@@ -1,4 +1,4 @@
-/* reduce.c - the reducer of a join that shuffles (tasks.h).
+/* reduce.c - the reducer of a join that shuffles (map.c).
  *
  * It keeps the other table's rows of the current key, and streams the input's rows past them. Rows that exceed its
  * memory go to a run file, which is read again for each row of the input. That costs less than the output it gives. */
@@ -7,7 +7,6 @@
 
 #include "mr/job/join.h"
 #include "mr/join/join_rows.h"
-#include "mr/join/tasks.h"
 #include "mr/cells/varint.h"
 #include "mr/util.h"
 

@@ -17,7 +17,7 @@
 #include "base/locality.h"
 #include "mr/input/csv.h"
 #include "mr/input/diagnose.h"
-#include "mr/cells/blanks.h"
+#include "mr/cells/fields.h"
 #include "mr/job/layout.h"
 #include "mr/input/source.h"
 #include "mr/plan/unchanged.h"

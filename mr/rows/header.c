@@ -1,13 +1,10 @@
 /* header.c - see header.h. */
 #include "mr/rows/header.h"
 
-#include <stdlib.h>
-
 #include "mr/rows/apps/apps.h"
-#include "mr/rows/json_lines.h"
+#include "mr/rows/rows.h"
 #include "mr/job/key_column.h"
 #include "mr/job/layout.h"
-#include "mr/job/summary_header.h"
 #include "mr/rows/context.h"
 #include "mr/shuffle/order.h"
 #include "mr/util.h"

@@ -1,5 +1,6 @@
-/* json_lines.c - see json_lines.h. */
-#include "mr/rows/json_lines.h"
+/* json_lines.c - reads the lines of a split as JSON objects, and accounts for them. The rest of the job sees a table
+ * whose header has the paths that its options name. */
+#include "mr/rows/rows.h"
 
 #include "base/json_reader.h"
 #include "mr/util.h"

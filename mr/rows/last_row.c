@@ -1,10 +1,13 @@
-/* last_row.c - see last_row.h. */
-#include "mr/rows/last_row.h"
+/* last_row.c - the row of totals with which a spreadsheet may end.
+ *
+ * A last row that has a label such as Total and a number is bad. It is data if the same column has that label in the
+ * 1,000 rows before it, or has the type text. */
+#include "mr/rows/rows.h"
 
 #include <stdlib.h>
 #include <strings.h>
 
-#include "mr/cells/blanks.h"
+#include "mr/cells/fields.h"
 #include "mr/util.h"
 
 #define FOOTNOTES_MAX 20U
@@ -26,14 +29,6 @@ static bool is_label(struct slice cell, const char *const *labels)
     for (; *labels; labels++)
         if (cell.n == strlen(*labels) && strncasecmp((const char *)cell.p, *labels, cell.n) == 0) return true;
     return false;
-}
-
-static struct slice squeezed(const struct mr_rows *r, struct slice record, struct buf *space)
-{
-    if (!mr__divides_at_blanks(r->task->format)) return record;
-    buf_clear(space);
-    mr__blanks_squeeze(r->dialect, record, space);
-    return buf_slice(space);
 }
 
 /* Without quotes as a dialect, a cell may still have them. */
@@ -74,7 +69,7 @@ static struct slice last_row(const struct mr_rows *r, struct slice rows)
         line.n -= line.n && line.p[line.n - 1] == '\r';
         size_t cells = 0;
         bool has_figure = false, has_total = false, has_statistic = false;
-        struct slice rest = squeezed(r, line, &squeezing);
+        struct slice rest = mr__squeezed(mr__split_format(r->in), line, &squeezing);
         for (bool more = true; more;) {
             const struct slice cell = text_trim(mr__fields_take(r->dialect, &rest, &more, &space));
             cells += cell.n > 0;
@@ -96,7 +91,8 @@ static void search_rows(const struct mr_rows *r, const struct label *label, stru
 {
     SCOPED_BUF space = {0}, line = {0};
     for (struct format_record row; mr__format_record(mr__split_format(r->in), &rows, &row);) {
-        struct slice cell = mr__fields_at(r->dialect, squeezed(r, row.text, &line), label->column, &space);
+        struct slice cell =
+            mr__fields_at(r->dialect, mr__squeezed(mr__split_format(r->in), row.text, &line), label->column, &space);
         s->rows++;
         if (slice_eq(text_trim(cell), slice_str(label->text))) s->labelled = s->rows;
     }
@@ -131,7 +127,7 @@ void mr__rows_find_totals(struct mr_rows *r, struct slice chunk, uint64_t offset
     if (is_checked || !(r->width || f->input == MR_IN_CSV)) return;
     SCOPED_BUF space = {0};
     struct slice row = last_row(r, chunk), above = slice_of(chunk.p, (size_t)(row.p - chunk.p));
-    struct label label = find_label(r, squeezed(r, row, &space), totals, 0);
+    struct label label = find_label(r, mr__squeezed(mr__split_format(r->in), row, &space), totals, 0);
     const struct mr_type *type = label.column ? mr__type_of(r->types, label.column) : NULL;
     if (label.column && !(type && type->kind == MR_KIND_TEXT) && !occurs_before(r, &label, above, offset + above.n))
         r->records->totals = offset + above.n;

@@ -16,7 +16,8 @@ struct mr_ranking {
     struct merge_options space;
     struct collator collator;
     struct collect *rows;
-    struct format *plain; /* for the collector, which needs only the limit */
+    struct format plain; /* for the collector, which needs only the limit */
+    struct mr_query limit;
 };
 
 /* Figures have a decimal point, as do keys with a type, while other keys are copied from the input. Without options,
@@ -55,7 +56,7 @@ static void take_row(struct sink *sink, struct slice row)
     sink->err = mr__collect_error(r->rows, &(struct slice){0});
 }
 
-struct mr_ranking *mr__ranking_new(const struct program_context *c, const struct merge_options *space)
+struct sink *mr__ranking_new(const struct program_context *c, const struct merge_options *space)
 {
     struct mr_ranking *r = xmalloc(sizeof *r);
     *r = (struct mr_ranking){.sink.line = take_row, .format = c->format, .space = *space};
@@ -64,20 +65,18 @@ struct mr_ranking *mr__ranking_new(const struct program_context *c, const struct
     buf_reserve(&r->collator.out, 1);
     r->collator.has_limit = c->format->table.query->limit != 0;
     if (mr__rules(c->format)->types.n) r->collator.types = mr__field_types_new(c->format);
-    r->plain = memcpy(xmalloc(sizeof *r->plain), &mr__format_default, sizeof *r->plain);
-    r->plain->table.query = xcalloc(1, sizeof *r->plain->table.query);
-    r->plain->table.query->limit = c->format->table.query->limit;
+    r->plain = mr__format_default;
+    r->plain.table.query = &r->limit;
+    r->limit.limit = c->format->table.query->limit;
     r->rows = mr__collect_new(&(struct collect_options){.parts = 1,
-                                                        .format = r->plain,
+                                                        .format = &r->plain,
                                                         .memory = space->memory,
                                                         .dir = space->dir,
                                                         .name = space->name,
                                                         .touch = space->touch,
                                                         .arg = space->arg});
-    return r;
+    return &r->sink;
 }
-
-struct sink *mr__ranking_sink(struct mr_ranking *r) { return &r->sink; }
 
 static int write_rows(struct mr_ranking *r, char *path, struct sink *out)
 {
@@ -87,7 +86,7 @@ static int write_rows(struct mr_ranking *r, char *path, struct sink *out)
     int rc = mr__merge_open(&(struct run_source){.path = path, .parts = 1}, 1, &r->space, &merge, &(size_t){0});
     if (rc < 0) return rc;
     struct sorted *in = mr__merge_sorted(merge);
-    for (uint64_t n = 0; n < mr__limit(r->plain) && out->err == 0 && in->next(in, &key, &row); n++) {
+    for (uint64_t n = 0; n < mr__limit(&r->plain) && out->err == 0 && in->next(in, &key, &row); n++) {
         out->line(out, row);
         if (n % touch_rows == 0) r->space.touch(r->space.arg);
     }
@@ -96,8 +95,9 @@ static int write_rows(struct mr_ranking *r, char *path, struct sink *out)
     return rc;
 }
 
-int mr__ranking_finish(struct mr_ranking *r, int rc, struct sink *out, struct buf *why)
+int mr__ranking_finish(struct sink *ranking, int rc, struct sink *out, struct buf *why)
 {
+    struct mr_ranking *r = container_of(ranking, struct mr_ranking, sink);
     SCOPED_TEXT path = str_printf("%s/%s", r->space.dir, r->space.name);
     bool is_own_error = rc == 0 || r->sink.err;
     if (rc == 0) rc = mr__collect_finish(r->rows, path, NULL, NULL);
@@ -108,8 +108,6 @@ int mr__ranking_finish(struct mr_ranking *r, int rc, struct sink *out, struct bu
         buf_printf(why, "cannot sort the summary in %s: %s", r->space.dir, err_text(rc));
     unlink(path);
     mr__collator_free(&r->collator);
-    mr__format_free(r->plain);
-    free(r->plain);
     free(r);
     return rc;
 }

@@ -5,13 +5,9 @@
 #include "mr/job/programs/program.h"
 #include "mr/shuffle/shuffle.h"
 
-struct mr_ranking;
-
-/* `space` has the memory for the rows, and names the files to which they spill. */
-struct mr_ranking *mr__ranking_new(const struct program_context *c, const struct merge_options *space);
-/* Returns the sink for the lines of the summary. */
-struct sink *mr__ranking_sink(struct mr_ranking *r);
+/* Returns the sink for the summary. `space` has the memory for the rows, and names the files to which they spill. */
+struct sink *mr__ranking_new(const struct program_context *c, const struct merge_options *space);
 /* Writes the rows to `out` unless `rc` is an error, and frees the ranking. Returns 0, or a negative error and `why`. */
-int mr__ranking_finish(struct mr_ranking *r, int rc, struct sink *out, struct buf *why);
+int mr__ranking_finish(struct sink *ranking, int rc, struct sink *out, struct buf *why);
 
 #endif

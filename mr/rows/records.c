@@ -1,7 +1,7 @@
 /* records.c - see records.h. */
 #include "mr/rows/records.h"
 
-#include "mr/cells/blanks.h"
+#include "mr/cells/fields.h"
 #include "mr/cells/decode.h"
 #include "mr/cells/scan.h"
 #include "mr/job/columns.h"
@@ -107,10 +107,7 @@ static enum likeness compare_with_header(const struct mr_records *r, struct slic
     SCOPED_BUF squeezed = {0};
     struct slice header;
     mr__split_header_text(r->in, &header);
-    if (mr__divides_at_blanks(f)) {
-        mr__blanks_squeeze(d, record, &squeezed);
-        record = buf_slice(&squeezed);
-    }
+    record = mr__squeezed(f, record, &squeezed);
     enum likeness likeness = OTHER_ROW;
     if (mr__headers_equal(d, header, record))
         likeness = has_one_cell(d, header) ? judge_one_cell(r) : SAME_HEADER;

@@ -16,11 +16,11 @@ struct mr_records {
     struct split_reader *in;
     const char *path; /* for messages */
     const struct mr_types *types;
-    bool minds_totals; /* last_row.h applies to the mapper */
+    bool minds_totals; /* last_row.c applies to the mapper */
 
     /* Of the last chunk: */
     uint64_t taken;  /* as in mr__split_taken() */
-    uint64_t totals; /* last_row.h: the offset of a row of totals */
+    uint64_t totals; /* last_row.c: the offset of a row of totals */
     bool ends_table; /* with `minds_totals`: no row follows it before the next header or comment */
     bool is_ascii;
     bool has_invalid_text; /* It may have bytes that are not UTF-8, although the job reads text. */

@@ -3,9 +3,8 @@
 
 #include <stdlib.h>
 
-#include "mr/cells/blanks.h"
+#include "mr/cells/fields.h"
 #include "mr/input/diagnose.h"
-#include "mr/rows/last_row.h"
 #include "mr/input/magic.h"
 #include "mr/job/layout.h"
 #include "mr/job/warning.h"

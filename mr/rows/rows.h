@@ -3,6 +3,7 @@
 #ifndef QFS_MR_ROWS_ROWS_H
 #define QFS_MR_ROWS_ROWS_H
 
+#include "mr/cells/json_row.h"
 #include "mr/plan/split.h"
 #include "mr/job/account.h"
 #include "mr/job/columns.h"
@@ -212,5 +213,21 @@ static inline bool mr__column_is_settled(const struct mr_column *column, struct 
     }
     return column->settled & MR_SHOWS_POINT || !memchr(cell.p, '.', cell.n);
 }
+
+/* ---- last_row.c ---- */
+
+/* Sets the `totals` of the records if this chunk, which ends a table, has a row of totals. */
+void mr__rows_find_totals(struct mr_rows *r, struct slice chunk, uint64_t offset);
+/* Returns true and a `problem` if the current row is that one. `may_filter` says that --where would apply to it. */
+bool mr__rows_holds_totals(struct mr_rows *r, struct slice record, bool may_filter);
+
+/* ---- json_lines.c ---- */
+
+/* Returns true if a line near the start of the input has a member with the very name of a key such as hour:ts. */
+bool mr__json_lines_name_period(const struct format *f, const struct plan *plan);
+/* Free `json` with mr__json_row_free(). */
+void mr__json_lines_open(struct mr_rows *r, struct mr_json_row *json);
+/* Appends the row of a line to `out`. It drops a blank line, and gives a bad one a `problem`. */
+enum mr_verdict mr__json_lines_read(struct mr_rows *r, struct mr_json_row *json, struct slice line, struct buf *out);
 
 #endif

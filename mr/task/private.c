@@ -20,7 +20,6 @@
 #include "mr/job/programs/environment.h"
 #include "mr/job/programs/shipped.h"
 #include "mr/plan/split.h"
-#include "mr/job/programs/tree.h"
 #include "mr/util.h"
 #include "util/listing.h"
 

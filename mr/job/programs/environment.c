@@ -6,7 +6,6 @@
 
 #include "mr/job/programs/script.h"
 #include "mr/job/programs/shipped.h"
-#include "mr/job/programs/tree.h"
 #include "mr/util.h"
 
 #define SEARCHED_BYTES MIB /* Larger files are not searched for the names of variables. */

@@ -10,7 +10,6 @@
 #include "mr/job/programs/script.h"
 #include "mr/job/programs/shipped.h"
 #include "mr/plan/split.h"
-#include "mr/job/programs/tree.h"
 #include "mr/util.h"
 
 #define HASHED_BYTES ((size_t)16 * MIB) /* A larger file is identified by its size and modification time. */

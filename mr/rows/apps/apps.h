@@ -2,6 +2,8 @@
 #ifndef QFS_MR_APPS_H
 #define QFS_MR_APPS_H
 
+#include <string.h>
+
 #include "mr/mr.h"
 
 extern const struct mr_app mr__app_wc;             /* word count */
@@ -23,6 +25,17 @@ static inline bool mr__app_scans_text(const struct mr_app *app)
 static inline bool mr__app_always_ends(const struct mr_app *app)
 {
     return app == &mr__app_summary || app == &mr__app_sort || app == &mr__app_ii || app == &mr__app_grep;
+}
+
+/* Reads a parameter (--set) that is a switch.
+ * False: it is set, but neither to 1 (yes, true) nor to 0 (no, false); that is told. */
+static inline bool flag_of(struct mr_ctx *c, const char *app, const char *name, bool *out)
+{
+    const char *v = c->param(c, name);
+    *out = v && (strcmp(v, "1") == 0 || strcmp(v, "yes") == 0 || strcmp(v, "true") == 0);
+    if (!v || *out || strcmp(v, "0") == 0 || strcmp(v, "no") == 0 || strcmp(v, "false") == 0) return true;
+    c->fail(c, "%s: --set %s= requires 1 or 0, not '%s'", app, name, v);
+    return false;
 }
 
 #endif

@@ -9,7 +9,6 @@
 #include <string.h>
 
 #include "mr/rows/apps/apps.h"
-#include "mr/rows/apps/flags.h"
 #include "mr/cells/pattern.h"
 #include "mr/job/warning.h"
 #include "mr/rows/context.h"

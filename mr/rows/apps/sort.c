@@ -13,7 +13,6 @@
 #include <string.h>
 
 #include "mr/rows/apps/apps.h"
-#include "mr/rows/apps/flags.h"
 #include "mr/rows/context.h"
 #include "mr/rows/grouping.h"
 #include "mr/rows/rows.h"

@@ -3,7 +3,6 @@
 #include "mr/job/join.h"
 #include "mr/join/join_rows.h"
 #include "mr/define/define.h"
-#include "mr/join/tasks.h"
 #include "tests/unit/mr/test_mr.h"
 
 #define KEYS      700U
