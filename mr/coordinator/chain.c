@@ -59,26 +59,31 @@ static int failed(struct chain *c)
 
 /* ---- one job of it ---- */
 
+/* Returns the directory of one of the chain's jobs, or NULL. The caller frees it. */
+static char *find_stage(const struct chain *c, uint32_t i)
+{
+    SCOPED_BUF unused = {0};
+    SCOPED_TEXT output = mr__chain_output(c->place.path, i);
+    return mr__jobdir_find(output, &unused);
+}
+
 /* The directory of a finished job stays, and has its description with all that its plan has resolved. */
 static int inherit(struct chain *c, uint32_t source, struct job *later, struct buf *words)
 {
-    SCOPED_BUF unused = {0};
     struct jobfile planned = {0};
-    char *output = mr__chain_output(c->place.path, source), *path = mr__jobdir_find(output, &unused);
+    SCOPED_TEXT path = find_stage(c, source);
     bool is_read = path && mr__jobfile_read(path, &planned);
     bool has_more = is_read && mr__handoff_resolve(&planned.job, later, words) && source;
     if (!is_read) buf_printf(&c->why, "cannot read the description of job %u in %s", source + 1, c->place.path);
     mr__jobfile_free(&planned);
-    free(output);
-    free(path);
     return !is_read ? -EIO : has_more ? inherit(c, c->sources[source], later, words) : 0;
 }
 
 static int run_stage(struct chain *c, uint32_t i)
 {
     struct stage *s = &c->file.v[i];
-    char *in = i ? mr__chain_output(c->place.path, i - 1) : NULL, *out = mr__chain_output(c->place.path, i);
-    char *begun = mr__chain_live_job(out);
+    SCOPED_TEXT in = i ? mr__chain_output(c->place.path, i - 1) : NULL, out = mr__chain_output(c->place.path, i);
+    SCOPED_TEXT begun = mr__chain_live_job(out);
     SCOPED_BUF rerun = {0}, words = {0};
     struct mr_options o = *c->how;
     struct in_chain chain = {begun ? NULL : &s->job, &c->place, i + 1, c->file.n, &c->asked, c->launch, c->may_have_totals[i]};
@@ -106,9 +111,6 @@ static int run_stage(struct chain *c, uint32_t i)
     s->job.id = mr__job_id();
     int code = rc < 0 ? failed(c) : mr__run(&o, c->settings, &chain);
     if (code == MR_EXIT_OK && in) mr__rmtree(in);
-    free(begun);
-    free(in);
-    free(out);
     return code;
 }
 
@@ -116,7 +118,7 @@ static int run_stage(struct chain *c, uint32_t i)
 
 static void say_published(const struct chain *c, unsigned long long skipped)
 {
-    struct buf b = {0};
+    SCOPED_BUF b = {0};
     if (c->how->json) {
         buf_printf(&b, "{\"event\": \"done\", \"seconds\": %.3f, \"stages\": %u",
                    (double)(mr__now() - c->began) / (double)NS_PER_S, c->file.n);
@@ -128,7 +130,6 @@ static void say_published(const struct chain *c, unsigned long long skipped)
         put_u8(&b, '\n');
     }
     (void)!file_write_all(1, b.p, b.n);
-    buf_free(&b);
 }
 
 static int check_replace(struct chain *c, const char *output)
@@ -138,16 +139,14 @@ static int check_replace(struct chain *c, const char *output)
 
 static int publish(struct chain *c)
 {
-    char *last = mr__chain_output(c->place.path, c->file.n - 1);
+    SCOPED_TEXT last = mr__chain_output(c->place.path, c->file.n - 1);
     struct counters account = {0};
-    struct buf unused = {0};
+    SCOPED_BUF unused = {0};
     mr__handoff_read_account(last, c->file.n, &account, &unused); /* If it cannot be read, publishing fails and says why. */
     uint64_t skipped = account.built_in[MR_SKIPPED];
     mr__counters_free(&account);
-    buf_free(&unused);
     int rc = check_replace(c, c->place.output);
     if (rc == 0) rc = mr__output_publish_all(&c->place, c->file.replace, last, &c->why);
-    free(last);
     if (rc == -ESTALE) buf_printf(&c->why, "another coordinator has taken this job over, or it was cancelled");
     if (rc < 0) return failed(c);
     mr__output_clean(c->place.path);
@@ -169,10 +168,9 @@ static int stopped(struct chain *c)
 /* Workers that wait for the next job leave when they see this file. A job that has begun writes it itself. */
 static void note_failure(const struct chain *c, uint32_t stage)
 {
-    char *path = str_printf("%s/failed", c->place.own), *text = str_printf("job %u of the chain failed", stage + 1);
+    SCOPED_TEXT path = str_printf("%s/failed", c->place.own),
+                text = str_printf("job %u of the chain failed", stage + 1);
     if (access(path, F_OK) < 0 && mr__jobdir_mine(&c->place) == 0) mr__write_file(c->place.own, "failed", slice_str(text));
-    free(path);
-    free(text);
 }
 
 static int run_each_stage(struct chain *c)
@@ -216,7 +214,8 @@ static int make_stage(struct chain *c, struct mr_options o, uint32_t i)
     struct mr_settings x = c->settings[i];
     struct stage *s = &c->file.v[i];
     struct job *earlier = i ? &s[-1].job : NULL;
-    struct buf rerun = {0}, *why = &c->why;
+    SCOPED_BUF rerun = {0};
+    struct buf *why = &c->why;
     bool asked_for_raw = x.extras.raw_input;
     if (!earlier && o.inputs_n == 0 && !x.selection.files_from) {
         buf_printf(why, "a job needs --input");
@@ -236,7 +235,6 @@ static int make_stage(struct chain *c, struct mr_options o, uint32_t i)
     s->split_bytes = o.split_bytes;
     s->attempts = o.attempts;
     s->rerun = o.rerun ? mr__str(buf_slice(&rerun)) : NULL;
-    buf_free(&rerun);
     s->inputs = xcalloc(o.inputs_n + 1, sizeof *s->inputs);
     for (size_t k = 0; !earlier && k < o.inputs_n; k++) s->inputs[s->inputs_n++] = file_absolute(o.inputs[k]);
     int rc = mr__job_make(&o, &x, &s->job, why);
@@ -257,9 +255,8 @@ static void place_formula_guard(struct chain *c)
 /* Everything that can be said to be wrong before hours of work is said then. */
 static int make_stages(struct chain *c, const struct mr_options *v, size_t n)
 {
-    char *output = mr__output_path(v[n - 1].output);
+    SCOPED_TEXT output = mr__output_path(v[n - 1].output);
     int rc = mr__output_check(output, v[n - 1].replace, &c->why);
-    free(output);
     c->file = (struct chainfile){.v = xcalloc(n, sizeof *c->file.v), .n = (uint32_t)n, .replace = v[n - 1].replace};
     for (uint32_t i = 0; i < n && rc == 0; i++) rc = make_stage(c, v[i], i);
     if (rc == 0) place_formula_guard(c);
@@ -275,7 +272,7 @@ static int dry_run(struct chain *c, const struct mr_options *v, size_t n)
     first.dry_run = true;
     int code = mr__run(&first, c->settings, &at);
     for (size_t i = 1; i < n && code == MR_EXIT_OK; i++) {
-        struct buf b = {0};
+        SCOPED_BUF b = {0};
         at.no++;
         mr__fit_job(&c->file.v[i].job, &v[i], c->settings);
         if (v[0].json) {
@@ -286,16 +283,16 @@ static int dry_run(struct chain *c, const struct mr_options *v, size_t n)
         if (v[i].combine) buf_printf(&b, "combine:  %s\n", v[i].combine);
         buf_printf(&b, "reduce:   %s, %u reduce tasks\n", v[i].reduce, c->file.v[i].job.reducers);
         if (file_write_all(1, b.p, b.n) < 0) code = MR_EXIT_FAILED;
-        buf_free(&b);
     }
     return code;
 }
 
 static int begin(struct chain *c, const struct mr_options *v, size_t n)
 {
-    struct buf text = {0};
+    SCOPED_BUF text = {0};
     const struct mr_options *last = &v[n - 1];
-    char *id = mr__job_id(), *output = mr__output_path(last->output), *path = mr__jobdir_path(last->output, id, &c->why);
+    SCOPED_TEXT id = mr__job_id(), output = mr__output_path(last->output),
+                path = mr__jobdir_path(last->output, id, &c->why);
     int rc = path ? 0 : -EINVAL;
 
     if (rc == 0) rc = make_stages(c, v, n);
@@ -305,22 +302,14 @@ static int begin(struct chain *c, const struct mr_options *v, size_t n)
         mr__chainfile_encode(&text, &c->file);
         rc = mr__jobdir_create(path, output, buf_slice(&text), last->workdir, &c->place, &c->why);
     }
-    buf_free(&text);
-    free(output);
-    free(path);
-    free(id);
     return rc;
 }
 
 /* If its first job was refused before it began, there is nothing to go on with. */
 static void drop_if_unbegun(const struct chain *c)
 {
-    struct buf why = {0};
-    char *out = mr__chain_output(c->place.path, 0), *job = mr__jobdir_find(out, &why);
+    SCOPED_TEXT job = find_stage(c, 0);
     if (!job && !mr__chain_done(c->place.path, c->file.n)) mr__jobdir_abolish(c->place.path, c->place.epoch);
-    buf_free(&why);
-    free(job);
-    free(out);
 }
 
 int mr_run_with(const struct mr_options *o, const struct mr_extras *x) { return mr_chain_with(o, x, 1); }
@@ -338,12 +327,10 @@ int mr_chain_with(const struct mr_options *v, const struct mr_extras *x, size_t 
     return code;
 }
 
-static int run_new(const struct mr_options *v, const struct mr_settings *settings, size_t n)
+static int run_new(const struct mr_options *v, const struct mr_settings *settings, size_t n, bool dry)
 {
     check(n > 1 && n <= MR_STAGES_MAX);
     struct chain c = {.how = v, .settings = settings, .place = {.journal = -1, .beat = -1}, .began = mr__now()};
-    bool dry = false;
-    for (size_t i = 0; i < n; i++) dry = dry || v[i].dry_run;
     int code, rc = dry ? make_stages(&c, v, n) : begin(&c, v, n);
     if (rc < 0)
         code = failed(&c);
@@ -362,9 +349,8 @@ static void repath_list(struct buf *paths, const struct moved *m)
     char **before = mr__string_vector(buf_slice(paths));
     buf_clear(paths);
     for (char **path = before; *path; path++) {
-        char *here = mr__repath(*path, m);
+        SCOPED_TEXT here = mr__repath(*path, m);
         buf_append(paths, here, strlen(here) + 1);
-        free(here);
     }
     free(before);
 }
@@ -372,7 +358,7 @@ static void repath_list(struct buf *paths, const struct moved *m)
 /* The directory may have another name here than where the chain began. */
 static void adopt(struct chain *c, const char *path)
 {
-    char *from = mr__job_home(&c->file.v[0].job);
+    SCOPED_TEXT from = mr__job_home(&c->file.v[0].job);
     struct moved m = mr__moved(from, path);
     mr__repath_in(&c->place.output, &m);
     for (uint32_t i = 0; i < c->file.n; i++) {
@@ -382,23 +368,18 @@ static void adopt(struct chain *c, const char *path)
         for (uint32_t k = 0; k < s->inputs_n; k++) mr__repath_in(&s->inputs[k], &m);
         repath_list(&s->job.format.table.join.other.paths, &m);
     }
-    free(from);
 }
 
 /* What an earlier coordinator was about to remove when it died. */
 static void clean_job(void *arg, const char *path)
 {
-    struct job_look look;
-    if (mr__jobdir_look(path, &look) < 0) return;
-    if (look.state == JOB_DONE) mr__output_clean(path);
-    mr__look_free(&look);
+    if (mr__jobdir_state(path) == JOB_DONE) mr__output_clean(path);
 }
 
 /* The input of a finished job is gone, so the job cannot run again with a changed program. */
 static int check_finished(struct chain *c, uint32_t i)
 {
-    struct buf unused = {0};
-    char *output = mr__chain_output(c->place.path, i), *path = mr__jobdir_find(output, &unused);
+    SCOPED_TEXT path = find_stage(c, i);
     uint32_t epochs = path ? mr__jobdir_last_epoch(path) + 1 : 0;
     const struct job *j = &c->file.v[i].job;
     struct valid_epochs valid = mr__fingerprint_compare(j, path, epochs);
@@ -406,9 +387,6 @@ static int check_finished(struct chain *c, uint32_t i)
     if (changed)
         buf_printf(&c->why, "a program of job %u has changed since that job finished; start the chain again, or add "
                             "--force to keep the old program's result", i + 1);
-    buf_free(&unused);
-    free(output);
-    free(path);
     return changed ? -ECANCELED : 0;
 }
 
@@ -441,11 +419,10 @@ static bool resume(const struct mr_options *o, const struct mr_settings *setting
 {
     struct chain c = {.how = o, .settings = settings, .force = settings->extras.force,
                       .place = {.journal = -1, .beat = -1}, .began = mr__now()};
-    char *path = mr__jobdir_find(o->resume, &c.why);
+    SCOPED_TEXT path = mr__jobdir_find(o->resume, &c.why);
     bool is = path && mr__chain_read(path, &c.file) && !c.file.is_outdated;
     if (is) *code = take_and_run(&c, path);
     chain_free(&c);
-    free(path);
     return is;
 }
 
@@ -455,6 +432,6 @@ int mr_run_jobs(const struct mr_options *options, const struct mr_settings *sett
     bool is_dry = false;
     for (size_t i = 0; i < n; i++) is_dry |= options[i].dry_run;
     if (!options->resume && !is_dry) mr_note_new_run(options[n - 1].output);
-    if (n != 1) return run_new(options, settings, n);
+    if (n != 1) return run_new(options, settings, n, is_dry);
     return options->resume && resume(options, settings, &code) ? code : mr__run(options, settings, NULL);
 }

@@ -1,5 +1,5 @@
-/* face.c - see face.h. */
-#include "mr/coordinator/face.h"
+/* face.c - the list of tasks that people look at in a job's directory (coord.h). */
+#include "mr/coordinator/coord.h"
 
 #include "mr/plan/cut.h"
 #include "mr/util.h"
@@ -48,11 +48,3 @@ void mr__face_tasks(const struct run *r, const struct sched *s, struct buf *b)
     put_phase(b, r, s, SCHED_MAP, (uint32_t)r->plan.splits_n);
     put_phase(b, r, s, SCHED_REDUCE, r->job.reducers);
 }
-
-void mr__face_heaviest(struct run *r, struct buf *b)
-{
-    const struct counters *all = mr__run_so_far(r);
-    if (all->heavy) mr__heavy_text(b, all->heavy);
-}
-
-void mr__face_counters(struct run *r, struct buf *b) { mr__counters_json(b, mr__run_so_far(r)); }

@@ -55,12 +55,9 @@ static bool is_same_chain(const struct search *s, const char *path)
 static void consider(void *arg, const char *path)
 {
     const struct search *s = arg;
-    struct job_look look;
-    if (mr__jobdir_look(path, &look) < 0) return;
-    bool is_own = look.state == JOB_DONE && (mr__chain_is(path) ? is_same_chain(s, path) : is_same_job(s, path));
-    SCOPED_TEXT output = is_own ? mr__jobdir_output_here(path) : NULL;
-    if (output) mr__earlier_add(s->earlier, basename(output));
-    mr__look_free(&look);
+    if (mr__jobdir_state(path) != JOB_DONE || !(mr__chain_is(path) ? is_same_chain : is_same_job)(s, path)) return;
+    SCOPED_TEXT output = mr__jobdir_output_here(path);
+    mr__earlier_add(s->earlier, basename(output));
 }
 
 void mr__feedback_find_outputs(const void *job, const char *directory, struct mr_earlier *earlier)

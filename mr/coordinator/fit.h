@@ -26,7 +26,7 @@ void mr__fit_order(const struct run *r, struct sched *s);
 /* Afterwards, makes it limit the workers that decompress the same file (mr/sched/shares.h). */
 void mr__fit_streams(const struct run *r, struct sched *s);
 
-/* Returns true if the planner may guess where the records of CSV files start (retreat.h). */
+/* Returns true if the planner may guess where the records of CSV files start (retreat.c). */
 bool mr__fit_may_guess(const struct run *r);
 
 #endif

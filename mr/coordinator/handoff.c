@@ -416,8 +416,7 @@ static bool reads_doubt(const struct plan *plan)
             (seen.p && slice_eq(parent, seen)))
             continue;
         SCOPED_TEXT output = mr__str(parent);
-        bool has_doubt = mr__results_counter(output, DOUBT_COUNTER, &(uint64_t){0});
-        if (has_doubt) return true;
+        if (mr__results_counter(output, DOUBT_COUNTER, &(uint64_t){0})) return true;
         seen = parent;
     }
     return false;

@@ -1,5 +1,5 @@
-/* idle_advice.c - see idle_advice.h. */
-#include "mr/coordinator/idle_advice.h"
+/* idle_advice.c - says in a job's summary why its workers were idle, and which option helps (coord.h). */
+#include "mr/coordinator/coord.h"
 
 #include "mr/coordinator/fit.h"
 #include "mr/plan/cut.h"
@@ -16,11 +16,6 @@ void mr__idle_note_commit(struct run *r, const struct sched_effect *e, const cha
     uint64_t bytes = e->phase == SCHED_MAP ? mr__plan_task_work(&r->plan, f, &r->plan.splits[e->task])
                                            : c->built_in[MR_SHUFFLE_BYTES];
     sched_idle_finished(&r->idle, e, bytes, host);
-}
-
-void mr__idle_note_cancel(struct run *r, const struct sched_effect *e, const char *host)
-{
-    sched_idle_cancelled(&r->idle, e, host);
 }
 
 static void put_name(struct buf *b, const struct input_file *file)

@@ -139,7 +139,7 @@ static void start(struct process *p, const struct mr_host *host, char **argv)
     if (p->input >= 0) fcntl(p->input, F_SETFL, O_NONBLOCK);
     if (p->output >= 0) fcntl(p->output, F_SETFL, O_NONBLOCK);
     if (pid < 0) p->last_line = str_printf("cannot start a process: %s", err_text(pid));
-    mr__command_free(argv);
+    free(argv);
 }
 
 static char *copy_or_null(const char *text) { return text ? str_printf("%s", text) : NULL; }

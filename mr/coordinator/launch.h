@@ -46,9 +46,8 @@ void mr__launch_count_cpus(struct mr_host *hosts, size_t n);
 
 /* ---- launch_command.c ---- */
 
-/* Each returns an argument vector, which the caller frees with mr__command_free(). */
+/* Each returns an argument vector, which the caller frees with one free(). */
 char **mr__command_for_host(const struct mr_host *host, unsigned name, const struct launch_job *job);
 char **mr__command_for_launcher(const char *launcher, const struct launch_job *job);
-void mr__command_free(char **argv);
 
 #endif

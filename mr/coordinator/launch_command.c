@@ -39,11 +39,9 @@ static char *worker_script(const struct launch_job *job, uint32_t slots, bool us
 
 static char **copy_words(const char *const *words)
 {
-    size_t n = 0;
-    while (words[n]) n++;
-    char **argv = xcalloc(n + 1, sizeof *argv);
-    while (n--) argv[n] = str_printf("%s", words[n]);
-    return argv;
+    SCOPED_BUF all = {0};
+    for (; *words; words++) buf_append(&all, *words, strlen(*words) + 1);
+    return mr__string_vector(buf_slice(&all));
 }
 
 char **mr__command_for_host(const struct mr_host *host, unsigned name, const struct launch_job *job)
@@ -73,8 +71,7 @@ char **mr__command_for_host(const struct mr_host *host, unsigned name, const str
                                  (const char *)remote.p,
                                  NULL};
     const char *directly[] = {"/bin/sh", "-c", script, NULL};
-    char **argv = copy_words(mr_names_this_machine(host->names[name]) ? directly : through_ssh);
-    return argv;
+    return copy_words(mr_names_this_machine(host->names[name]) ? directly : through_ssh);
 }
 
 char **mr__command_for_launcher(const char *launcher, const struct launch_job *job)
@@ -82,12 +79,5 @@ char **mr__command_for_launcher(const char *launcher, const struct launch_job *j
     /* If the coordinator dies, only this shell gets SIGTERM. It passes the signal on to its process group. */
     SCOPED_TEXT wrapper = str_printf("trap 'trap - TERM; kill 0' TERM; { %s \"$@\"\n} & wait $!", launcher);
     SCOPED_TEXT script = worker_script(job, 1, false);
-    char **argv = copy_words((const char *[]){"/bin/sh", "-c", wrapper, "sh", "/bin/sh", "-c", script, NULL});
-    return argv;
-}
-
-void mr__command_free(char **argv)
-{
-    for (char **word = argv; *word; word++) free(*word);
-    free(argv);
+    return copy_words((const char *[]){"/bin/sh", "-c", wrapper, "sh", "/bin/sh", "-c", script, NULL});
 }

@@ -1,5 +1,4 @@
 /* listen.c - chooses the coordinator's address and publishes it (state.h). */
-#include <stdlib.h>
 
 #include "mr/coordinator/state.h"
 #include "mr/plan/state/address.h"
@@ -53,18 +52,6 @@ static void announce(struct coord *c, const char *listen)
     if (r->o->workers < 0 && !r->launch) invite_workers(r, listen);
 }
 
-/* Returns the address, which the caller frees, or NULL and the run's `why`. */
-static char *open_listener(struct coord *c, bool any_port)
-{
-    struct run *r = c->run;
-    char *local = str_printf("unix:%s/coordinator", r->dir), *listen = NULL;
-    const char *address = r->o->listen ? r->o->listen : local;
-    mr__ports_listen(io_net(c->loop), any_port ? "*:0" : address, r->settings->ports, mr__peers_accept, c, &listen,
-                     &r->why);
-    free(local);
-    return listen;
-}
-
 int mr__coord_listen(struct coord *c)
 {
     struct run *r = c->run;
@@ -75,10 +62,11 @@ int mr__coord_listen(struct coord *c)
         return rc;
     }
     if (mr__uses_tls(any_port ? "*" : r->o->listen)) prepare_tls(c);
-    char *listen = open_listener(c, any_port);
+    SCOPED_TEXT local = str_printf("unix:%s/coordinator", r->dir), listen = NULL;
+    const char *address = any_port ? "*:0" : r->o->listen ? r->o->listen : local;
+    mr__ports_listen(io_net(c->loop), address, r->settings->ports, mr__peers_accept, c, &listen, &r->why);
     if (!listen) return -EADDRNOTAVAIL;
     c->addr = mr__address_local(listen);
     announce(c, listen);
-    free(listen);
     return 0;
 }

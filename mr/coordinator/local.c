@@ -11,7 +11,6 @@
 #include <unistd.h>
 
 #include "mr/coordinator/coord.h"
-#include "mr/coordinator/retreat.h"
 #include "mr/plan/state/address.h"
 #include "mr/util.h"
 #include "util/interrupt.h"
@@ -234,9 +233,8 @@ int mr__run_local(struct run *r)
         sigaction(SIGINT, &stop, &old_int);
         sigaction(SIGTERM, &stop, &old_term);
         l.held_attempt = xcalloc(r->plan.splits_n + 1, sizeof *l.held_attempt);
-        char *host = mr__this_host();
+        SCOPED_TEXT host = mr__this_host();
         l.self = str_printf("%s %d", host, (int)getpid());
-        free(host);
         l.sched = mr__run_sched(r, mr__now());
         step(&l, (struct sched_event){.kind = SCHED_JOINED, .worker = 1});
         supervisor_reuse(true);

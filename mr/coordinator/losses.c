@@ -75,7 +75,7 @@ static struct slice entry_key(struct originals *o, const char *path, const struc
 static void note_input(struct originals *o, const struct input_file *file, enum fate fate)
 {
     struct stat st;
-    char *target = NULL;
+    SCOPED_TEXT target = NULL;
     if (lstat(file->path, &st) < 0) return;
     if (S_ISLNK(st.st_mode)) {
         mr__name_put(o->fates, entry_key(o, file->path, &st), fate);
@@ -84,7 +84,6 @@ static void note_input(struct originals *o, const struct input_file *file, enum 
     if ((uint64_t)st.st_size != file->size || mr__mtime(&st) != file->mtime_ns)
         fate = file->mtime_ns ? EDITED : SKIPPED;
     mr__name_put(o->fates, entry_key(o, target ? target : file->path, &st), fate);
-    free(target);
 }
 
 static void note_failures(struct originals *o, const struct run *r)
@@ -132,7 +131,7 @@ int mr__losses_check_originals(const struct run *r, const char *output, bool fin
     struct originals o = {.fates = omap_new(), .directories = omap_new()};
     for (size_t i = 0; i < r->plan.files_n; i++) note_input(&o, &r->plan.files[i], CONVERTED);
     if (finished) note_failures(&o, r);
-    rc = mr__results_walk(output, check_original, &o, &tally);
+    rc = mr__results_walk(output, check_original, &o, NULL);
     if (rc < 0 && !o.in_place && !first_input_in(&r->plan, output)) rc = 0;
     if (rc < 0)
         buf_printf(why, "cannot search the output %s for originals: %s", output, err_text(rc));
@@ -224,8 +223,7 @@ static int keep_if_skipped(void *arg, const struct mr_result *old)
 
 int mr__losses_keep_skipped(const struct run *r, const char *fresh, struct buf *why)
 {
-    struct buf names = {0};
-    struct mr_tally tally;
+    SCOPED_BUF names = {0};
     if (!mr__jobdir_inode(r->place.output, "_counters")) return 0;
     for (size_t i = 0; i < r->plan.files_n; i++) {
         const char *name = mr__input_result_name(&r->plan.files[i]);
@@ -235,7 +233,7 @@ int mr__losses_keep_skipped(const struct run *r, const char *fresh, struct buf *
     struct keeping k = {.fresh = fresh,
                         .skipped = mr__string_vector(buf_slice(&names)),
                         .directory = str_printf("%.*s/replaced-%s", (int)parent.n, parent.p, r->job.id)};
-    int rc = mr__results_walk(r->place.output, keep_if_skipped, &k, &tally);
+    int rc = mr__results_walk(r->place.output, keep_if_skipped, &k, NULL);
     if (rc < 0)
         buf_printf(why, "cannot keep the earlier results of skipped files in %s: %s", k.directory, err_text(rc));
     else if (k.any)
@@ -243,6 +241,5 @@ int mr__losses_keep_skipped(const struct run *r, const char *fresh, struct buf *
                 k.directory);
     free(k.directory);
     free(k.skipped);
-    buf_free(&names);
     return rc;
 }

@@ -22,7 +22,7 @@ static void note_host(struct buf *hosts, const char *host)
 void mr__notices_failure(struct notices *n, const struct task_result *result, const char *host)
 {
     struct slice reason = buf_slice(&result->why);
-    struct buf kind = {0}, text = {0};
+    SCOPED_BUF kind = {0}, text = {0};
     note_host(&n->hosts, host);
     if (n->failures.n >= FAILURES_BYTES) return;
     reason.n = min_u64(mr__find(reason, '\n'), REASON_BYTES);
@@ -32,8 +32,6 @@ void mr__notices_failure(struct notices *n, const struct task_result *result, co
     buf_printf(&text, "a %s task was retried after an attempt on %s failed: %.*s",
                result->phase == SCHED_MAP ? "map" : "reduce", host, (int)reason.n, reason.p);
     mr__warn_as(&n->failures, buf_slice(&kind), buf_slice(&text));
-    buf_free(&kind);
-    buf_free(&text);
 }
 
 void mr__notices_drop_failures(struct notices *n) { buf_clear(&n->failures); }

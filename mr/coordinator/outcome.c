@@ -5,7 +5,6 @@
 
 #include "mr/coordinator/audit.h"
 #include "mr/coordinator/coord.h"
-#include "mr/coordinator/idle_advice.h"
 #include "mr/coordinator/kind.h"
 #include "mr/coordinator/reclaim.h"
 #include "mr/plan/growing.h"

@@ -367,12 +367,11 @@ static void take_reader(struct peer *p, uint64_t cluster, uint64_t member)
 /* The first one comes behind what the worker has to tell of its own map outputs: they are not made again. */
 static void take_beat(struct peer *p, uint64_t bytes, uint64_t weight)
 {
-    struct buf nothing = {0};
     if (weight) sched_weigh_running(p->c->sched, p->id, MR_TASK_WEIGHT + weight);
     mr__progress_bytes(&p->c->run->progress, bytes);
     p->beats = true;
     note_life(p);
-    if (p->c->state != LEAVING) mr__coord_send(p, MR_BEAT, &nothing);
+    if (p->c->state != LEAVING) mr__coord_send(p, MR_BEAT, &(struct buf){0});
 }
 
 static void on_frame(struct conn *conn, uint8_t type, struct slice payload)

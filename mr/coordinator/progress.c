@@ -198,8 +198,7 @@ static double fraction(const struct progress *p, const struct sched_facts *f)
     /* Bytes are the finer measure, where all of them are still to be read. */
     double by_bytes =
         map && p->plan->bytes && p->phase_done == 0 ? (double)(p->bytes - p->phase_bytes) / (double)p->plan->bytes : 0;
-    double x = by_bytes > by_tasks && by_bytes < 1 ? by_bytes : by_tasks;
-    return x;
+    return by_bytes > by_tasks && by_bytes < 1 ? by_bytes : by_tasks;
 }
 
 /* A file counts by its size, and by the cost of starting its command. */
@@ -281,7 +280,7 @@ static double tasks_done(const struct progress *p, const struct sched_facts *f)
  * room. */
 static void put_bar(struct buf *b, const struct progress *p, const struct sched_facts *f)
 {
-    struct buf words = {0};
+    SCOPED_BUF words = {0};
     put_stage(&words, p, "  ");
     put_counts(&words, p, f, "  ");
     put_left(&words, p, f);
@@ -295,7 +294,6 @@ static void put_bar(struct buf *b, const struct progress *p, const struct sched_
     if (bar) buf_printf(b, "] ");
     put_bytes(b, slice_of(words.p, n));
     buf_printf(b, "\033[K");
-    buf_free(&words);
 }
 
 void mr__progress_show(struct progress *p, const struct sched_facts *f)
@@ -326,7 +324,7 @@ void mr__progress_clear(struct progress *p)
 
 void mr__progress_note(struct progress *p, const char *format, ...)
 {
-    struct buf text = {0}, b = {0};
+    struct buf b = {0};
     char line[5000];
     va_list args;
 
@@ -341,21 +339,20 @@ void mr__progress_note(struct progress *p, const char *format, ...)
         print(1, &b);
     } else {
         mr__progress_clear(p);
-        text_escape(&text, slice_str(line), "\n");
-        put_u8(&text, '\n');
-        print(2, &text);
+        text_escape(&b, slice_str(line), "\n");
+        put_u8(&b, '\n');
+        print(2, &b);
     }
 }
 
 static void print_excerpts(struct progress *p)
 {
-    struct buf text = {0};
+    SCOPED_BUF text = {0};
     if (!p->excerpts || !*p->excerpts) return;
     mr__excerpts_report(*p->excerpts, p->directory, &text);
     if (p->has_unchecked_pipeline)
         buf_printf(&text, "\n  only the last stage of a pipeline can fail a task; add --pipefail to check every stage");
     mr__progress_note(p, "note: %.*s", (int)text.n, text.p);
-    buf_free(&text);
 }
 
 static void put_update(struct buf *b, const struct progress *p)
@@ -530,13 +527,12 @@ static void put_stderr(struct buf *b, struct slice err)
 /* Names in the job's command line are of where it was started. */
 static void put_way(struct buf *b, const char *cwd)
 {
-    char *here = getcwd(NULL, 0);
+    SCOPED_TEXT here = getcwd(NULL, 0);
     if (cwd && (!here || strcmp(here, cwd) != 0)) {
         buf_printf(b, "cd ");
         text_shell_quote(b, cwd);
         buf_printf(b, " && ");
     }
-    free(here);
 }
 
 static void report_file(struct buf *b, const struct mr_options *o, const struct job *j, const struct input_file *file,

@@ -2,8 +2,6 @@
  * is killed or replaced while it links them takes nothing from its successor. */
 #include "mr/coordinator/publication.h"
 
-#include <stdlib.h>
-
 #include "mr/coordinator/assembly.h"
 #include "mr/coordinator/losses.h"
 #include "mr/plan/omitted.h"
@@ -44,8 +42,7 @@ static void put_earlier_producer(const struct publication *p, const char *name, 
 {
     for (uint32_t task = 0; task < p->task; task++) {
         SCOPED_TEXT directory = mr__publication_directory(p->run, task);
-        bool found = mr__jobdir_inode(directory, name) != 0;
-        if (!found) continue;
+        if (!mr__jobdir_inode(directory, name)) continue;
         put_producer(p->run, task, out);
         return;
     }
@@ -115,7 +112,7 @@ static struct publication publication_of(const struct run *r, const char *tree, 
 
 int mr__publish_files(struct run *r, struct counters *all, struct mr_ticker *ticker, struct buf *why)
 {
-    char *tree;
+    SCOPED_TEXT tree = NULL;
     int rc = mr__output_begin(&r->place, &tree);
     struct publication p = publication_of(r, tree, why);
     if (rc == 0) rc = add_results(&p, r->plan.files_n, 0, all, ticker);
@@ -123,7 +120,6 @@ int mr__publish_files(struct run *r, struct counters *all, struct mr_ticker *tic
         rc = mr__losses_check_results(r, r->place.output, tree, why);
     if (rc == 0 && r->o->replace && all->built_in[MR_SKIPPED]) rc = mr__losses_keep_skipped(r, tree, why);
     rc = mr__assembly_finish(&p.assembly, rc);
-    free(tree);
     return mr__output_finish(&r->place, rc, r->o->replace, false, all, why);
 }
 
@@ -138,7 +134,7 @@ static bool names_files(const struct run *r)
 int mr__publish_parts(struct run *r, struct counters *all, struct buf *why)
 {
     struct mr_tally parts;
-    char *tree;
+    SCOPED_TEXT tree = NULL;
     if (!mr__may_name_files(&r->job) || !names_files(r))
         return mr__output_publish(&r->place, r->o->replace, r->final_attempts, r->job.reducers, all, why);
     if (r->settings && r->settings->pipes & MR_WRITES_PIPE) {
@@ -157,6 +153,5 @@ int mr__publish_parts(struct run *r, struct counters *all, struct buf *why)
     if (rc == 0) rc = mr__results_walk(tree, NULL, NULL, &parts);
     if (rc == 0) rc = add_results(&p, r->job.reducers, parts.checksum, all, NULL);
     rc = mr__assembly_finish(&p.assembly, rc);
-    free(tree);
     return mr__output_finish(&r->place, rc, r->o->replace, true, all, why);
 }

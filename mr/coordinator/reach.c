@@ -6,6 +6,7 @@
  *
  * If a firewall blocks both directions, merely repeating that machine's map tasks elsewhere would never end. */
 
+#include "base/scoped.h"
 #include "mr/coordinator/state.h"
 #include "mr/job/msg.h"
 #include "mr/job/warning.h"
@@ -31,13 +32,12 @@ static bool is_responsive(const struct peer *p)
 
 void mr__reach_probe(struct peer *from, struct peer *to)
 {
-    struct buf b = {0};
+    SCOPED_BUF b = {0};
     if (!is_active(from) || !is_active(to) || strcmp(from->host, to->host) == 0) return;
     to->probed = true;
     put_u32(&b, to->id);
     put_slice16(&b, slice_str(to->addr));
     mr__coord_send(from, MR_PROBE, &b);
-    buf_free(&b);
 }
 
 static bool is_barred(const struct coord *c, const char *host)

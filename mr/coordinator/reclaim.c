@@ -1,7 +1,6 @@
 /* reclaim.c - see reclaim.h. */
 #include "mr/coordinator/reclaim.h"
 
-#include <stdlib.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
@@ -37,9 +36,8 @@ void mr__reclaim_await(const char *output, uint64_t before, uint64_t bytes)
 
 static char *read_last(const char *path, const char *name)
 {
-    char *file = str_printf("%s/epoch-%u/%s", path, mr__jobdir_last_epoch(path), name), *text = file_read_text(file);
-    free(file);
-    return text;
+    SCOPED_TEXT file = str_printf("%s/epoch-%u/%s", path, mr__jobdir_last_epoch(path), name);
+    return file_read_text(file);
 }
 
 /* A coordinator whose disk is full may have recorded only the message. */
@@ -55,8 +53,7 @@ bool mr__reclaim_is_needed(const char *output, uint64_t bytes)
     SCOPED_BUF unused = {0};
     bool needed = mr__reclaim_free_bytes(output) < bytes;
     mr__jobdir_each_stopped(output, note_lack_of_space, &needed);
-    needed = needed || mr__space_check(parent, 0, &unused) < 0;
-    return needed;
+    return needed || mr__space_check(parent, 0, &unused) < 0;
 }
 
 /* ---- runs that cannot be resumed ---- */
@@ -70,8 +67,7 @@ static void note_part(void *parts, const struct journal_entry *e)
 static bool has_all_parts(const char *path, const struct job *j)
 {
     struct omap *parts = omap_new();
-    uint32_t epochs;
-    bool all = mr__journal_read(path, note_part, parts, &epochs) < 0 || omap_count(parts) >= j->reducers;
+    bool all = mr__journal_read(path, note_part, parts) < 0 || omap_count(parts) >= j->reducers;
     omap_free(parts);
     return all;
 }

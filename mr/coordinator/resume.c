@@ -33,7 +33,6 @@
 static int read_description(struct run *r, const char *path, struct jobfile *f)
 {
     struct chainfile chain = {0};
-    struct job_look look;
     SCOPED_BUF b = {0};
     int rc = mr__description_read(path, &b);
 
@@ -42,10 +41,7 @@ static int read_description(struct run *r, const char *path, struct jobfile *f)
     else if (rc == 0)
         rc = mr__jobfile_decode(buf_slice(&b), f);
     if (rc == 0 && (f->is_outdated || chain.is_outdated)) rc = QE_VERSION;
-    if (rc == QE_CORRUPT && mr__jobdir_look(path, &look) == 0) {
-        if (look.state == JOB_UNBORN) rc = -ENOENT; /* its maker died over it */
-        mr__look_free(&look);
-    }
+    if (rc == QE_CORRUPT && mr__jobdir_state(path) == JOB_UNBORN) rc = -ENOENT; /* its maker died over it */
     if (rc == -ENOENT)
         buf_printf(&r->why, "the job %s never began; start it again", path);
     else if (rc == QE_VERSION)
@@ -62,7 +58,7 @@ static int read_description(struct run *r, const char *path, struct jobfile *f)
 /* The job's directory may have another name here than where the job was started: another mount point. */
 static void adopt(struct run *r, const char *path, struct jobfile *f)
 {
-    char *from = mr__job_home(&f->job);
+    SCOPED_TEXT from = mr__job_home(&f->job);
     struct moved m = mr__moved(from, path);
 
     mr__repath_in(&r->place.output, &m);
@@ -80,7 +76,6 @@ static void adopt(struct run *r, const char *path, struct jobfile *f)
     if (!r->own.attempts) r->own.attempts = f->attempts;
     r->o = &r->own;
     if (r->chain) r->place.above = r->chain->place;
-    free(from);
 }
 
 int mr__resume_turn(const char *path, bool standby, uint64_t beat_ns, struct jobdir *out, struct buf *why)
@@ -129,7 +124,7 @@ int mr__resume_say_done(const char *asked, const char *path, struct buf *why)
         buf_printf(why, "cannot make the output of the job %s durable: %s", path, err_text(rc));
         return rc;
     }
-    char *output = mr__jobdir_output_here(path), *marker = str_printf("%s/_SUCCESS", output);
+    SCOPED_TEXT output = mr__jobdir_output_here(path), marker = str_printf("%s/_SUCCESS", output);
     mr__output_clean(path);
     rc = access(marker, F_OK) < 0 ? -errno : MR_RESUME_DONE;
     if (rc < 0)
@@ -137,8 +132,6 @@ int mr__resume_say_done(const char *asked, const char *path, struct buf *why)
                    mr__jobdir_id(path), marker, err_text(rc));
     else
         mr__say("the job %s is done; its output is %s", mr__jobdir_id(path), output);
-    free(marker);
-    free(output);
     return rc;
 }
 
@@ -152,7 +145,7 @@ static int resume_each(struct run *r, struct job *j)
 
 int mr__resume_take(struct run *r)
 {
-    char *path = mr__jobdir_find(r->o->resume, &r->why);
+    SCOPED_TEXT path = mr__jobdir_find(r->o->resume, &r->why);
     struct jobfile f = {0};
     if (path) mr__jobdir_await_birth(path);
     int rc = path ? read_description(r, path, &f) : -ENOENT;
@@ -169,7 +162,6 @@ int mr__resume_take(struct run *r)
     } else {
         mr__jobfile_free(&f);
     }
-    free(path);
     return rc;
 }
 
@@ -178,14 +170,11 @@ int mr__resume_take(struct run *r)
 /* Of this machine, and gone. "HOST PID". */
 static bool is_gone(struct slice holder)
 {
-    char *text = mr__str(holder), *host = mr__this_host();
+    SCOPED_TEXT text = mr__str(holder), host = mr__this_host();
     const char *space = strrchr(text, ' ');
     bool here = space && strlen(host) == (size_t)(space - text) && strncmp(text, host, strlen(host)) == 0;
     int pid = here ? atoi(space + 1) : 0;
-    bool gone = pid > 1 && kill(pid, 0) < 0 && errno == ESRCH;
-    free(host);
-    free(text);
-    return gone;
+    return pid > 1 && kill(pid, 0) < 0 && errno == ESRCH;
 }
 
 struct replay {
@@ -258,10 +247,9 @@ static uint32_t check_pieces(struct replay *p)
         struct piece *piece = &r->pieces[i];
         struct stat st;
         if (!piece->bytes) continue;
-        char *path = mr__piece_path(r->place.attempts, piece);
+        SCOPED_TEXT path = mr__piece_path(r->place.attempts, piece);
         if (stat(path, &st) < 0 || (uint64_t)st.st_size != piece->bytes) *piece = (struct piece){0};
         n += piece->bytes != 0;
-        free(path);
         beat(p);
     }
     return n;
@@ -300,8 +288,8 @@ static void prepare_each(struct replay *p)
 int mr__resume_replay(struct run *r)
 {
     struct replay p = {.run = r, .lies_here = xcalloc(r->plan.splits_n + 1, sizeof *p.lies_here)};
-    uint32_t epochs, maps = 0, reduces = 0;
-    char *base = str_printf("%.*s", (int)(strrchr(r->dir, '/') - r->dir), r->dir);
+    uint32_t maps = 0, reduces = 0;
+    SCOPED_TEXT base = str_printf("%.*s", (int)(strrchr(r->dir, '/') - r->dir), r->dir);
 
     if (mr__kind(r)->refresh_input) {
         prepare_each(&p);
@@ -309,10 +297,9 @@ int mr__resume_replay(struct run *r)
         compare_programs(r);
         mr__workdir_each(base, note_outputs, &p);
     }
-    free(base);
     r->restored[SCHED_MAP] = xcalloc(r->plan.splits_n + 1, sizeof(struct restored));
     r->restored[SCHED_REDUCE] = xcalloc(r->job.reducers, sizeof(struct restored));
-    int rc = mr__journal_read(r->place.path, replay, &p, &epochs);
+    int rc = mr__journal_read(r->place.path, replay, &p);
     free(p.lies_here);
     if (rc < 0) {
         buf_printf(&r->why, "cannot read the journals in %s: %s", r->place.path, err_text(rc));

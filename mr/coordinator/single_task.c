@@ -10,7 +10,6 @@
 #include "mr/shuffle/order.h"
 #include "mr/shuffle/shuffle.h"
 #include "mr/shuffle/unfold.h"
-#include "mr/task/named_files.h"
 #include "mr/task/sample.h"
 #include "mr/task/unkey.h"
 #include "mr/util.h"
@@ -85,8 +84,7 @@ static int print_pairs(struct run *r, uint32_t no)
         struct run_source s = {.path = path, .parts = r->job.reducers, .part = part};
         struct slice key, value;
         struct merge *m;
-        size_t failed;
-        if ((rc = mr__merge_open(&s, 1, &o, &m, &failed)) < 0) break;
+        if ((rc = mr__merge_open(&s, 1, &o, &m, NULL)) < 0) break;
         struct order_reader reader;
         struct sorted *in = mr__order_unwrap(&r->job.format, mr__merge_sorted(m), &reader);
         struct mr_unfold *totals = mr__fold_suits(&r->job) ? mr__unfold_new(&r->job, in, &o) : NULL;

@@ -1,6 +1,5 @@
 /* status.c - mr_status() and mr_cancel(): jobs by their directories, whoever works on them, also nobody. */
 #include <stdio.h>
-#include <stdlib.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
@@ -31,10 +30,8 @@ static char *own_file(const char *path, uint32_t epoch, const char *name)
 static bool is_silent(const char *path, uint32_t epoch)
 {
     struct stat st;
-    char *file = str_printf("%s/epoch-%u/beat", path, epoch);
-    bool silent = stat(file, &st) == 0 && st.st_mtim.tv_sec + SILENT_S < time(NULL);
-    free(file);
-    return silent;
+    SCOPED_TEXT file = str_printf("%s/epoch-%u/beat", path, epoch);
+    return stat(file, &st) == 0 && st.st_mtim.tv_sec + SILENT_S < time(NULL);
 }
 
 static const char *state_word(const char *path, const struct job_look *l, const char *failed)
@@ -66,10 +63,10 @@ static void report_one(void *arg, const char *path)
     struct buf *b = &r->text;
     if (mr__jobdir_look(path, &l) < 0) return;
     uint32_t epoch = l.state == JOB_LIVE ? l.epoch : mr__jobdir_last_epoch(path);
-    char *output = mr__jobdir_output(path);
+    SCOPED_TEXT output = mr__jobdir_output(path);
     if (!output) output = mr__jobdir_output_here(path);
-    char *progress = own_file(path, epoch, r->json ? "progress.json" : "progress"),
-         *failed = own_file(path, epoch, "failed");
+    SCOPED_TEXT progress = own_file(path, epoch, r->json ? "progress.json" : "progress"),
+                failed = own_file(path, epoch, "failed");
     const char *state = state_word(path, &l, failed);
     if (!failed && mr__jobdir_stillborn(path, &l)) failed = str_printf("it has left nothing to resume; start it again");
     if (!failed && mr__jobdir_is_superseded("", path)) failed = str_printf("a later run for this output has not begun a job");
@@ -91,9 +88,6 @@ static void report_one(void *arg, const char *path)
         if (failed) buf_printf(b, "             %.*s\n", (int)strcspn(failed, "\n"), failed);
     }
     r->jobs++;
-    free(output);
-    free(progress);
-    free(failed);
     mr__look_free(&l);
 }
 
@@ -103,12 +97,11 @@ static int report_all(struct report *r, const char *const *dirs, size_t n)
     int code = MR_EXIT_OK;
     if (n == 0) dirs = here, n = 1;
     for (size_t i = 0; i < n; i++) {
-        char *dir = file_absolute(dirs[i]);
+        SCOPED_TEXT dir = file_absolute(dirs[i]);
         if (strcmp(dirs[i], ".") == 0) dir[strlen(dir) - 2] = 0;
         int rc = mr__jobdir_each(*dir ? dir : "/", report_one, r);
         if (rc < 0) mr__say("cannot look for jobs in %s: %s", dir, err_text(rc));
         if (rc < 0) code = MR_EXIT_FAILED;
-        free(dir);
     }
     return code;
 }
@@ -116,16 +109,15 @@ static int report_all(struct report *r, const char *const *dirs, size_t n)
 int mr_status(const char *const *jobs, size_t n, bool all, bool json)
 {
     struct report r = {.json = json};
-    struct buf why = {0};
+    SCOPED_BUF why = {0};
     int code = all ? report_all(&r, jobs, n) : MR_EXIT_OK;
 
     for (size_t i = 0; i < n && !all; i++) {
         buf_clear(&why);
-        char *path = mr__jobdir_find(jobs[i], &why);
+        SCOPED_TEXT path = mr__jobdir_find(jobs[i], &why);
         if (path) report_one(&r, path);
         if (!path) mr__say("%.*s", (int)why.n, why.p);
         if (!path) code = MR_EXIT_FAILED;
-        free(path);
     }
     if (all && !json && r.jobs == 0 && code == MR_EXIT_OK) mr__say("there are no jobs");
     if (!json && r.jobs) {
@@ -134,7 +126,6 @@ int mr_status(const char *const *jobs, size_t n, bool all, bool json)
     }
     (void)!file_write_all(1, r.text.p, r.text.n);
     buf_free(&r.text);
-    buf_free(&why);
     return code;
 }
 
@@ -158,8 +149,8 @@ static int cancel(const char *path)
 
 int mr_cancel(const char *job, const char *workdir)
 {
-    struct buf why = {0};
-    char *path = mr__jobdir_find(job, &why);
+    SCOPED_BUF why = {0};
+    SCOPED_TEXT path = mr__jobdir_find(job, &why);
     if (path) mr__jobdir_drop_outputs(path, workdir);
     int rc = path ? cancel(path) : -ENOENT;
 
@@ -173,7 +164,5 @@ int mr_cancel(const char *job, const char *workdir)
         mr__say("cannot cancel the job %s: %s", path, err_text(rc));
     else
         mr__say("the job %s is cancelled", mr__jobdir_id(path));
-    buf_free(&why);
-    free(path);
     return rc < 0 ? MR_EXIT_FAILED : MR_EXIT_OK;
 }

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/affix.h"
 #include "mr/job/programs/environment.h"
 #include "mr/job/name_map.h"
 #include "mr/each/naming.h"
@@ -26,13 +27,12 @@ uint64_t mr__each_digest(const struct job *j, const struct input_file *file)
     if (file->size == 0) return mr__mix(digest, 0); /* It may be a special file, which is not opened. */
     int fd = open(file->path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     if (fd < 0) return digest;
-    uint8_t *chunk = xmalloc(min_u64(file->size, MIB));
+    SCOPED_TEXT chunk = xmalloc(min_u64(file->size, MIB));
     int64_t n = 1;
     for (uint64_t at = 0; at < file->size && n > 0; at += MIB) {
         n = file_read_at(fd, chunk, min_u64(file->size - at, MIB), at);
         digest = n > 0 ? hash64(digest, chunk, (size_t)n) : mr__input_version(file);
     }
-    free(chunk);
     close(fd);
     return digest;
 }
@@ -51,30 +51,22 @@ static const char *find_in_command(const struct job *j, const char *text)
 
 bool mr__each_names_output(const struct job *j) { return find_in_command(j, OUTPUT) || find_in_command(j, STEM); }
 
-static bool take(struct slice *rest, const char *placeholder)
-{
-    if (!mr__starts_with(*rest, slice_str(placeholder))) return false;
-    *rest = slice_after(*rest, strlen(placeholder));
-    return true;
-}
-
 char **mr__each_expand(const struct job *j, const char *input, const char *output)
 {
     SCOPED_BUF words = {0};
     for (struct slice rest = buf_slice(&j->command); rest.n;) {
-        if (take(&rest, INPUT)) {
+        if (slice_take_prefix(&rest, INPUT)) {
             put_bytes(&words, slice_str(input));
-        } else if (take(&rest, OUTPUT)) {
+        } else if (slice_take_prefix(&rest, OUTPUT)) {
             put_bytes(&words, slice_str(output));
-        } else if (take(&rest, STEM)) {
+        } else if (slice_take_prefix(&rest, STEM)) {
             put_bytes(&words, mr__naming_stem(output));
         } else {
             put_u8(&words, rest.p[0]);
             rest = slice_after(rest, 1);
         }
     }
-    char **vector = mr__string_vector(buf_slice(&words));
-    return vector;
+    return mr__string_vector(buf_slice(&words));
 }
 
 static void put_quoted(struct buf *out, char *const *words)
@@ -112,7 +104,8 @@ static const char *find_placeholder(const char *word)
 {
     for (; (word = strchr(word, '{')); word++) {
         struct slice rest = slice_str(word);
-        if (take(&rest, INPUT) || take(&rest, OUTPUT) || take(&rest, STEM)) break;
+        if (slice_take_prefix(&rest, INPUT) || slice_take_prefix(&rest, OUTPUT) || slice_take_prefix(&rest, STEM))
+            break;
     }
     return word;
 }

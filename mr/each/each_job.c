@@ -1,10 +1,9 @@
-/* each_job.c - see each_job.h. */
-#include "mr/each/each_job.h"
+/* each_job.c - what the coordinator does differently for `mr each` (each.h). */
 
-#include <dirent.h>
 #include <stdlib.h>
 
 #include "mr/coordinator/losses.h"
+#include "mr/coordinator/publication.h"
 #include "mr/each/each.h"
 #include "mr/each/naming.h"
 #include "mr/plan/results.h"
@@ -12,6 +11,7 @@
 #include "mr/coordinator/kind.h"
 #include "mr/each/leftovers.h"
 #include "mr/util.h"
+#include "util/listing.h"
 
 static void list_commands(const struct run *r, struct buf *out)
 {
@@ -76,24 +76,21 @@ static bool explain_stray_result(const struct run *r, uint32_t task, struct buf 
                 parent = str_printf("%.*s.", (int)(name - input), input);
     SCOPED_TEXT path = str_printf("%s/%s", directory, mr__input_result_name(&r->plan.files[task]));
     struct stat result, around, st;
-    DIR *d = stat(path, &result) == 0 && stat(parent, &around) == 0 ? opendir(parent) : NULL;
-    const struct dirent *e = NULL;
-    while (d && (e = readdir(d))) {
-        if (strcmp(e->d_name, name) == 0 || !mr__naming_is_after(e->d_name, name)) continue;
-        if (mr__starts_with(slice_str(name), slice_str(e->d_name)) && !is_since(around.st_mtim, result.st_mtim))
+    if (stat(path, &result) < 0 || stat(parent, &around) < 0) return false;
+    LISTING(d, parent);
+    while (listing_next(&d)) {
+        if (strcmp(d.name, name) == 0 || !mr__naming_is_after(d.name, name)) continue;
+        if (mr__starts_with(slice_str(name), slice_str(d.name)) && !is_since(around.st_mtim, result.st_mtim)) continue;
+        if (fstatat(d.fd, d.name, &st, 0) < 0 || !S_ISREG(st.st_mode) || !is_since(st.st_ctim, result.st_mtim))
             continue;
-        if (fstatat(dirfd(d), e->d_name, &st, 0) == 0 && S_ISREG(st.st_mode) && is_since(st.st_ctim, result.st_mtim))
-            break;
-    }
-    bool found = e != NULL;
-    if (found)
         buf_printf(
             why,
             "all results are empty, because the command has written %s beside %s; write {out} where it takes its "
             "output file, or make it print the result, as gzip -c does",
-            text_show(slice_str(e->d_name)).text, input);
-    if (d) closedir(d);
-    return found;
+            text_show(slice_str(d.name)).text, input);
+        return true;
+    }
+    return false;
 }
 
 static bool replaces_results(const struct run *r)
@@ -108,11 +105,10 @@ static bool replaces_results(const struct run *r)
 /* A command may have nothing to write for some inputs. If that holds for all, it probably prints its result. */
 static int check_no_file(const struct run *r, const struct counters *all, struct buf *why)
 {
-    struct buf unused = {0};
+    SCOPED_BUF unused = {0};
     if (all->built_in[MR_OUTPUT_LINES] || all->built_in[MR_SKIPPED] >= r->plan.files_n || r->plan.unchanged_n) return 0;
     const char *output = r->update ? r->update->output : r->place.output;
     bool loses = replaces_results(r) && mr__losses_check_results(r, output, NULL, &unused) < 0;
-    buf_free(&unused);
     if (loses)
         buf_printf(why,
                    "will not delete results in %s: the command wrote no file for any input; make it write {out}, or "

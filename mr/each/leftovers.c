@@ -88,14 +88,13 @@ static void consider(void *arg, const char *path)
 {
     struct search *s = arg;
     struct job_look look;
-    uint32_t epochs;
     if (s->rc < 0 || !is_candidate(s, path) || mr__jobdir_look(path, &look) < 0) return;
     struct leftover old = {
         .path = str_printf("%s", path), .attempts = str_printf("%s/attempts", path), .epoch = look.epoch};
     if (look.state == JOB_LIVE && mr__jobfile_read(path, &old.file) && mr__maps_are_final(&old.file.job) &&
         !old.file.is_outdated && has_stopped(s->run, &old)) {
         old.tasks = xcalloc(old.file.plan.files_n + 1, sizeof *old.tasks);
-        if (mr__journal_read(path, note_finished, &old, &epochs) == 0) s->rc = s->visit(s->arg, &old);
+        if (mr__journal_read(path, note_finished, &old) == 0) s->rc = s->visit(s->arg, &old);
         for (size_t i = 0; i < old.file.plan.files_n; i++) buf_free(&old.tasks[i].counters);
         free(old.tasks);
     }

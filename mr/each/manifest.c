@@ -27,26 +27,22 @@ struct mr_manifest {
     size_t logs_n, records;
 };
 
-static void put_name(struct buf *b, const char *name) { put_slice32(b, slice_of(name, strlen(name) + 1)); }
-
 /* A name must not lead out of the output. */
 static const char *get_name(struct reader *r)
 {
-    struct slice bytes = get_slice32(r);
-    if (mr__find(bytes, 0) + 1 != bytes.n) r->bad = true;
-    if (r->bad) return "";
-    for (const char *part = (const char *)bytes.p; *part; part += *part == '/') {
+    const char *name = mr__get_string(r);
+    for (const char *part = name; *part; part += *part == '/') {
         size_t length = strcspn(part, "/");
         if (strncmp(part, "..", length) == 0) r->bad = true;
         part += length;
     }
-    return (const char *)bytes.p;
+    return name;
 }
 
 void mr__made_put(struct buf *list, const char *name, const struct stat *st)
 {
     check(*name);
-    put_name(list, name);
+    mr__put_string(list, name);
     put_u8(list, S_ISDIR(st->st_mode));
     if (S_ISDIR(st->st_mode)) return;
     put_u64(list, (uint64_t)st->st_size);
@@ -88,7 +84,7 @@ bool mr__made_matches(const struct mr_made *made, const struct stat *st)
 void mr__manifest_put(struct buf *log, const struct mr_manifest_entry *e)
 {
     SCOPED_BUF body = {0};
-    put_name(&body, e->input);
+    mr__put_string(&body, e->input);
     put_u64(&body, e->stamp);
     put_u64(&body, e->version);
     put_u64(&body, e->digest);

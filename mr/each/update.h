@@ -34,6 +34,9 @@ int mr__update_resume(struct run *r);
 /* Removes the results of the deleted inputs before the job has begun, to make space for it. */
 void mr__update_remove_deleted(struct run *r);
 
+/* Fails if the command writes beside its input, or writes nothing in place of earlier results (each_job.c). */
+int mr__each_check_empty(const struct run *r, const struct counters *all, struct buf *why);
+
 /* Like mr__publish_files(). If some results cannot be published, it publishes the rest and then fails. */
 int mr__update_publish(struct run *r, struct counters *all, struct mr_ticker *ticker, struct buf *why);
 

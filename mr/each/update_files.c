@@ -72,7 +72,7 @@ int mr__editor_look(struct mr_editor *e, const char *name, struct stat *st)
 bool mr__have_same_bytes(const char *first, const char *second)
 {
     int flags = O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK, a = open(first, flags), b = open(second, flags);
-    char *ours = xmalloc(2 * CHUNK_BYTES), *theirs = ours + CHUNK_BYTES;
+    SCOPED_TEXT ours = xmalloc(CHUNK_BYTES), theirs = xmalloc(CHUNK_BYTES);
     bool same = (a < 0) == (b < 0);
     int64_t n = CHUNK_BYTES;
     for (uint64_t at = 0; same && n == CHUNK_BYTES; at += CHUNK_BYTES) {
@@ -82,7 +82,6 @@ bool mr__have_same_bytes(const char *first, const char *second)
     }
     if (a >= 0) close(a);
     if (b >= 0) close(b);
-    free(ours);
     return same;
 }
 

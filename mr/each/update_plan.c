@@ -98,8 +98,7 @@ static time_t time_of(const char *directory, const char *name)
 {
     SCOPED_TEXT path = str_printf("%s/%s", directory, name);
     struct stat st;
-    time_t modified = stat(path, &st) == 0 ? st.st_mtime : 0;
-    return modified;
+    return stat(path, &st) == 0 ? st.st_mtime : 0;
 }
 
 /* Another output may have been moved to the place of the one that the job wrote. */
@@ -113,18 +112,16 @@ static void learn_from_job(void *arg, const char *job)
 {
     struct comparison *c = arg;
     struct jobfile f = {0};
-    struct job_look look;
     SCOPED_TEXT output = mr__jobdir_output(job);
     bool is_ours = output && strcmp(basename(output), basename(c->run->update->output)) == 0;
-    if (!is_ours || mr__jobdir_look(job, &look) < 0) return;
-    if (look.state == JOB_DONE && mr__jobfile_read(job, &f) && mr__maps_are_final(&f.job)) {
+    if (!is_ours || mr__jobdir_state(job) != JOB_DONE) return;
+    if (mr__jobfile_read(job, &f) && mr__maps_are_final(&f.job)) {
         if (f.job.update.recipe)
             learn_from_update(c, &f.plan);
         else if (c->adopted.n && has_written(job, c->run->update->output))
             learn_from_plain_job(c, &f.plan);
     }
     mr__jobfile_free(&f);
-    mr__look_free(&look);
 }
 
 /* Only the directory of the job that made a result can supply an origin that the manifest lacks. */
@@ -296,10 +293,9 @@ static int compare(struct comparison *c, struct mr_ticker *ticker)
 {
     struct run *r = c->run;
     struct mr_manifest_entry first;
-    struct mr_tally tally;
     int rc = collect_names(c);
     if (rc < 0) return rc;
-    bool listed = mr__results_walk(r->update->output, note_present, c, &tally) == 0;
+    bool listed = mr__results_walk(r->update->output, note_present, c, NULL) == 0;
     if (listed && !mr__manifest_next(r->update->manifest, &(size_t){0}, &first) && !inherit(c, true)) inherit(c, false);
     if (lacks_origins(r->update->manifest)) learn_origins(c);
     rc = mr__update_append(r->update, &c->records, &r->why);

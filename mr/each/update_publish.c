@@ -15,7 +15,7 @@
 
 #include <stdlib.h>
 
-#include "mr/each/each_job.h"
+#include "mr/coordinator/publication.h"
 #include "mr/each/update_files.h"
 #include "mr/plan/state/access.h"
 #include "mr/each/each.h"
@@ -169,10 +169,8 @@ static int check_disposable(void *arg, const struct mr_result *file)
 
 static bool has_only_disposable(struct publication *p, const char *name)
 {
-    struct mr_tally tally;
     SCOPED_TEXT path = str_printf("%s/%s", p->run->update->output, name);
-    int rc = mr__results_walk(path, check_disposable, p, &tally);
-    return rc == 0;
+    return mr__results_walk(path, check_disposable, p, NULL) == 0;
 }
 
 /* Returns why the result cannot be published, or NULL. The caller frees it. */
@@ -295,7 +293,7 @@ static bool is_recorded(const struct change *c)
 static int record(struct publication *p, bool final)
 {
     const struct run *r = p->run;
-    struct buf records = {0}, results = {0};
+    SCOPED_BUF records = {0}, results = {0};
     int rc = mr__jobdir_mine(&r->place);
     if (rc < 0) return rc;
     for (size_t i = 0; i < p->changes_n; i++) {
@@ -314,7 +312,6 @@ static int record(struct publication *p, bool final)
         }
         mr__manifest_put(&records, &e);
     }
-    buf_free(&results);
     return mr__update_append(r->update, &records, p->why);
 }
 

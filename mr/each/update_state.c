@@ -21,8 +21,8 @@
 static int open_in(const struct mr_update *u, const char *name, int flags)
 {
     SCOPED_TEXT path = str_printf("%s/%s", u->directory, name);
-    int fd = open(path, flags | O_CLOEXEC | O_NOFOLLOW, DEFFILEMODE), rc = fd < 0 ? -errno : fd;
-    return rc;
+    int fd = open(path, flags | O_CLOEXEC | O_NOFOLLOW, DEFFILEMODE);
+    return fd < 0 ? -errno : fd;
 }
 
 /* Results are linked from the job's directory, which lies beside the output. */

@@ -22,7 +22,6 @@ struct lab_peer {
     struct master *m;
     uint32_t id;
     char *addr;
-    bool gone;                         /* a call to it failed */
     struct conn *call;                 /* under way */
     struct sched_effect task;          /* what it is about, while there are tasks */
     bool answered;
@@ -56,7 +55,7 @@ static void on_task_open(struct conn *c)
 {
     struct lab_peer *p = c->arg;
     struct task t = {.phase = p->task.phase, .no = p->task.task};
-    struct buf job = {0}, b = {0};
+    SCOPED_BUF job = {0}, b = {0};
 
     if (t.phase == SCHED_MAP) mr__lab_map_task(p->m->lab, t.no, &t);
     t.attempt = p->task.attempt;
@@ -66,8 +65,6 @@ static void on_task_open(struct conn *c)
     struct slice s = buf_slice(&b);
     if (conn_send(c, MR_LAB_TASK, &s, 1) < 0) conn_close(c);
     mr__task_free(&t);
-    buf_free(&job);
-    buf_free(&b);
 }
 
 static void take_result(struct lab_peer *p, const struct task_result *r)
@@ -116,7 +113,6 @@ static void on_task_closed(struct conn *c, int err)
     struct lab_peer *p = c->arg;
     if (!p) return;
     p->call = NULL;
-    p->gone = true;
     if (!p->m->leaving) step(p->m, (struct sched_event){.kind = SCHED_LEFT, .worker = p->id});
 }
 

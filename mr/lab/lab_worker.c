@@ -49,12 +49,11 @@ static void on_touch(void *arg, uint64_t bytes) {}
 static void on_result(void *arg, struct task_result *r)
 {
     struct lab_worker *w = arg;
-    struct buf b = {0};
+    SCOPED_BUF b = {0};
     mr__result_encode(&b, r);
     mr__result_free(r);
     if (w->caller) answer(w->caller, MR_RESULT, &b);
     w->caller = NULL;
-    buf_free(&b);
     end_if_idle(w);
 }
 
@@ -83,11 +82,10 @@ static int take_task(struct lab_worker *w, struct conn *c, struct slice payload)
     struct task t;
 
     if (w->runner && mr__runner_busy(w->runner)) {
-        struct buf why = {0};
+        SCOPED_BUF why = {0};
         buf_printf(&why, "the worker at %s was given a second task while one was running", w->o->address);
         mr__say("%.*s", (int)why.n, why.p);
         answer(c, MR_REFUSED, &why);
-        buf_free(&why);
         w->code = MR_EXIT_FAILED;
         w->ending = true;
         return 0;
@@ -105,7 +103,7 @@ static int take_task(struct lab_worker *w, struct conn *c, struct slice payload)
 static void on_call(struct conn *c, uint8_t type, struct slice payload)
 {
     struct lab_worker *w = c->arg;
-    struct buf b = {0};
+    SCOPED_BUF b = {0};
     int rc = 0;
 
     if (type == MR_LAB_TASK) {
@@ -118,7 +116,6 @@ static void on_call(struct conn *c, uint8_t type, struct slice payload)
         rc = -EBADMSG;
     }
     if (rc < 0) conn_close(c);
-    buf_free(&b);
 }
 
 static void on_call_closed(struct conn *c, int err)
@@ -149,10 +146,9 @@ static void on_accept(void *arg, struct conn *c)
 static void on_open(struct conn *c)
 {
     struct lab_worker *w = c->arg;
-    struct buf b = {0};
+    SCOPED_BUF b = {0};
     put_slice16(&b, slice_str(w->o->address));
     answer(c, MR_LAB_REGISTER, &b);
-    buf_free(&b);
 }
 
 static void on_registered(struct conn *c, uint8_t type, struct slice payload)
@@ -200,7 +196,7 @@ static void run(struct lab_worker *w)
 int mr_lab_worker(const struct mr_lab_options *o)
 {
     struct lab_worker w = {.o = o, .lock = -1, .code = MR_EXIT_OK};
-    struct buf why = {0};
+    SCOPED_BUF why = {0};
 
     w.loop = mr__loop_new();
     if (mr__uses_tls(o->master)) {
@@ -220,7 +216,6 @@ int mr_lab_worker(const struct mr_lab_options *o)
     if (w.lock >= 0) close(w.lock);
     mr__job_free(&w.job);
     buf_free(&w.job_text);
-    buf_free(&why);
     free(w.dir);
     return w.code;
 }

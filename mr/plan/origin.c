@@ -20,9 +20,9 @@ struct mr_origins {
     struct mr_origin last;
 };
 
-static void put_string(struct buf *out, const char *text) { put_slice32(out, slice_of(text, strlen(text) + 1)); }
+void mr__put_string(struct buf *out, const char *text) { put_slice32(out, slice_of(text, strlen(text) + 1)); }
 
-static const char *get_string(struct reader *r)
+const char *mr__get_string(struct reader *r)
 {
     struct slice bytes = get_slice32(r);
     if (mr__find(bytes, 0) + 1 != bytes.n) r->bad = true;
@@ -31,21 +31,21 @@ static const char *get_string(struct reader *r)
 
 void mr__origin_put(struct buf *out, const struct mr_origin *origin)
 {
-    put_string(out, origin->root);
-    put_string(out, origin->mount);
+    mr__put_string(out, origin->root);
+    mr__put_string(out, origin->mount);
     put_u64(out, origin->root_id);
     put_u64(out, origin->filesystem);
-    if (origin->left_in) put_string(out, origin->left_in);
+    if (origin->left_in) mr__put_string(out, origin->left_in);
 }
 
 bool mr__origin_get(struct slice encoded, struct mr_origin *out)
 {
     struct reader r = reader_of(encoded);
-    out->root = get_string(&r);
-    out->mount = get_string(&r);
+    out->root = mr__get_string(&r);
+    out->mount = mr__get_string(&r);
     out->root_id = get_u64(&r);
     out->filesystem = get_u64(&r);
-    out->left_in = !r.bad && reader_left(&r) ? get_string(&r) : NULL;
+    out->left_in = !r.bad && reader_left(&r) ? mr__get_string(&r) : NULL;
     return reader_done(&r);
 }
 
@@ -81,7 +81,7 @@ static uint64_t identify(const char *path, bool needs_birth)
 {
     struct statx st;
     struct statfs fs;
-    struct buf facts = {0};
+    SCOPED_BUF facts = {0};
     if (statx(AT_FDCWD, path, 0, STATX_INO | STATX_BTIME, &st) < 0 || statfs(path, &fs) < 0) return 0;
     uint64_t birth = st.stx_mask & STATX_BTIME ? (uint64_t)st.stx_btime.tv_sec * NS_PER_S + st.stx_btime.tv_nsec : 0;
     if (needs_birth && !birth) return 0;
@@ -89,9 +89,7 @@ static uint64_t identify(const char *path, bool needs_birth)
     buf_append(&facts, &fs.f_fsid, sizeof fs.f_fsid);
     put_u64(&facts, st.stx_ino);
     put_u64(&facts, birth);
-    uint64_t id = hash64(0, facts.p, facts.n) | 1;
-    buf_free(&facts);
-    return id;
+    return hash64(0, facts.p, facts.n) | 1;
 }
 
 /* Appends what distinguishes the directory's mount from the others that exist now. Before Linux 5.8, that is only its
@@ -128,15 +126,14 @@ static char *mount_point_above(const char *directory)
 
 static struct mr_origin examine(const char *root, const char *directory)
 {
-    char *top = str_printf("%s/", root), *real = realpath(top, NULL), *mount = mount_point_above(directory);
+    SCOPED_TEXT top = str_printf("%s/", root), real = realpath(top, NULL);
+    char *mount = mount_point_above(directory);
     struct mr_origin origin = {.root = str_printf("%s", root), .mount = mount ? mount : str_printf("%s", directory)};
     origin.root_id = identify(top, true);
     origin.filesystem = mount && real ? identify(mount, false) : 0;
     /* Two mounts that tell nothing about themselves still differ in their places. */
     if (origin.filesystem && mr__starts_with(slice_str(mount), slice_str(real)))
         origin.filesystem = hash64(origin.filesystem, mount + strlen(real), strlen(mount) - strlen(real) + 1) | 1;
-    free(real);
-    free(top);
     return origin;
 }
 
@@ -144,8 +141,8 @@ static uint64_t find_by_mount(struct mr_origins *cache, const char *root, const 
 {
     SCOPED_BUF key = {0};
     uint64_t at = cache->found_n;
-    put_string(&key, root);
-    if (!put_mount_key(&key, directory)) put_string(&key, directory);
+    mr__put_string(&key, root);
+    if (!put_mount_key(&key, directory)) mr__put_string(&key, directory);
     if (!mr__name_get(cache->by_mount, buf_slice(&key), &at)) {
         if ((at & (at + 1)) == 0) cache->found = xrealloc(cache->found, 2 * (at + 1) * sizeof *cache->found);
         cache->found[cache->found_n++] = examine(root, directory);

@@ -30,4 +30,8 @@ void mr__origins_free(struct mr_origins *cache);
 struct mr_origin mr__origins_find(struct mr_origins *cache, const char *root, struct slice directory);
 struct mr_origin mr__origins_of_input(struct mr_origins *cache, const struct input_file *file);
 
+/* A bytes32 that includes the NUL, as origins and manifests store their names. Reading yields "" if it is invalid. */
+void mr__put_string(struct buf *out, const char *text);
+const char *mr__get_string(struct reader *r);
+
 #endif

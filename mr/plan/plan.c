@@ -71,11 +71,9 @@ static bool skips_name(const struct planner *pl, const char *name)
 
 static bool is_in_output(const struct planner *pl, const char *path)
 {
-    char *real = pl->output ? realpath(path, NULL) : NULL;
+    SCOPED_TEXT real = pl->output ? realpath(path, NULL) : NULL;
     size_t n = real ? strlen(pl->output) : 0;
-    bool inside = real && strncmp(real, pl->output, n) == 0 && (real[n] == 0 || real[n] == '/');
-    free(real);
-    return inside;
+    return real && strncmp(real, pl->output, n) == 0 && (real[n] == 0 || real[n] == '/');
 }
 
 static const char *relative_name(const struct planner *pl, const char *path)
@@ -110,7 +108,7 @@ static void note_passed(struct planner *pl, const char *path)
 
 static int leave_out(struct planner *pl, const char *path)
 {
-    char *tidy = mr__path_tidy(path);
+    SCOPED_TEXT tidy = mr__path_tidy(path);
     pl->passed++;
     if (!mr__name_get(pl->seen, slice_str(tidy), NULL)) {
         mr__name_put(pl->seen, slice_str(tidy), 0);
@@ -118,7 +116,6 @@ static int leave_out(struct planner *pl, const char *path)
         pl->plan->excluded_n++;
         note_passed(pl, path);
     }
-    free(tidy);
     return 0;
 }
 
@@ -194,11 +191,9 @@ static void pass_over_results(struct planner *pl, const char *path)
 /* Returns true if `path` lies in an earlier output of this job, and says so. */
 static bool passes_earlier_output(struct planner *pl, const char *path)
 {
-    char *output = mr__earlier_find(pl->earlier, path, pl->root_bytes);
-    if (!output) return false;
-    pass_over_results(pl, output);
-    free(output);
-    return true;
+    SCOPED_TEXT output = mr__earlier_find(pl->earlier, path, pl->root_bytes);
+    if (output) pass_over_results(pl, output);
+    return output != NULL;
 }
 
 static int add_directory(struct planner *pl, const char *path)
@@ -211,7 +206,7 @@ static int add_directory(struct planner *pl, const char *path)
     if (n < 0) return pl->only_counts ? 0 : add_unreadable(pl, -errno, "cannot list the input directory", path);
     for (int i = 0; i < n; i++) {
         if (rc == 0) {
-            char *p = str_printf("%s/%s", path, names[i]->d_name);
+            SCOPED_TEXT p = str_printf("%s/%s", path, names[i]->d_name);
             bool wanted = explicit || names[i]->d_type == DT_REG || !is_in_output(pl, p);
             if (!wanted)
                 pass_over_results(pl, p);
@@ -221,7 +216,6 @@ static int add_directory(struct planner *pl, const char *path)
                 rc = add_path(pl, p, true);
             else
                 pass_over_hidden(pl, p, names[i]->d_type == DT_DIR);
-            free(p);
         }
         free(names[i]);
     }
@@ -266,12 +260,6 @@ static int add_path(struct planner *pl, const char *path, bool below)
     return 0;
 }
 
-static const char *base_of(const char *path)
-{
-    const char *slash = strrchr(path, '/');
-    return slash ? slash + 1 : path;
-}
-
 /* Removes the first name from a path. It is empty at the end. */
 static struct slice next_name(const char **path)
 {
@@ -313,11 +301,10 @@ static bool is_hidden(struct planner *pl, const char *pattern, const char *path)
 {
     struct slice name = hidden_name(pattern, path);
     if (name.n == 0) return false;
-    char *hidden = mr__str(slice_of(path, (size_t)((const char *)name.p - path) + name.n));
-    bool skipped = skips_name(pl, base_of(hidden));
+    SCOPED_TEXT hidden = mr__str(slice_of(path, (size_t)((const char *)name.p - path) + name.n));
+    bool skipped = skips_name(pl, basename(hidden));
     if (skipped) mr__omitted_add(&pl->omitted, hidden);
     if (skipped) note_passed(pl, hidden);
-    free(hidden);
     return skipped;
 }
 
@@ -326,10 +313,8 @@ static bool names_output(const struct planner *pl, const char *pattern)
 {
     size_t n = strcspn(pattern, "*?[{");
     while (n && pattern[n - 1] != '/') n--;
-    char *dir = str_printf("%.*s.", (int)n, pattern);
-    bool inside = is_in_output(pl, dir);
-    free(dir);
-    return inside;
+    SCOPED_TEXT dir = str_printf("%.*s.", (int)n, pattern);
+    return is_in_output(pl, dir);
 }
 
 /* Returns true if a pattern's match lies in this job's results, and says so. */
@@ -397,7 +382,7 @@ static int add_pattern(struct planner *pl, const char *pattern)
 /* glob(3) lacks **, so the directory before the first wildcard is searched instead. */
 static int add_deep_pattern(struct planner *pl, const char *pattern)
 {
-    char *root = pl->root_bytes ? mr__str(slice_of(pattern, pl->root_bytes)) : str_printf("./");
+    SCOPED_TEXT root = pl->root_bytes ? mr__str(slice_of(pattern, pl->root_bytes)) : str_printf("./");
     size_t before = pl->plan->files_n + pl->plan->unreadable_n + pl->passed;
     pl->deep_pattern = pattern + pl->root_bytes;
     pl->root_bytes = strlen(root);
@@ -405,21 +390,20 @@ static int add_deep_pattern(struct planner *pl, const char *pattern)
     int rc = add_path(pl, root, false);
     pl->root_bytes = (size_t)(pl->deep_pattern - pattern);
     pl->deep_pattern = NULL;
-    free(root);
     if (rc < 0 || pl->plan->files_n + pl->plan->unreadable_n + pl->passed > before) return rc;
     buf_printf(pl->why, "no input matches %s", pattern);
     return -ENOENT;
 }
 
 /* What a job keeps beside its parts. */
-static bool is_record(const char *path) { return mr__is_output_record(base_of(path)); }
+static bool is_record(const char *path) { return mr__is_output_record(basename(path)); }
 
 /* Does inputs[i], or one on that side of it, name something else in the same directory? */
 static bool beside_data(const char *const *inputs, size_t n, size_t i, ptrdiff_t side)
 {
-    size_t dir = (size_t)(base_of(inputs[i]) - inputs[i]);
+    size_t dir = (size_t)(basename(inputs[i]) - inputs[i]);
     for (size_t k = i + (size_t)side; k < n; k += (size_t)side) {
-        if ((size_t)(base_of(inputs[k]) - inputs[k]) != dir || memcmp(inputs[k], inputs[i], dir) != 0) return false;
+        if ((size_t)(basename(inputs[k]) - inputs[k]) != dir || memcmp(inputs[k], inputs[i], dir) != 0) return false;
         if (!is_record(inputs[k])) return true;
     }
     return false;
@@ -434,7 +418,7 @@ static bool is_named_by_chance(const char *const *inputs, size_t n, size_t i)
 /* A shell's pattern finds the output from the second run on, but never spells it with a final dot. */
 static bool may_be_output_by_chance(const struct planner *pl, const char *input, size_t inputs_n)
 {
-    return inputs_n > 1 && strcmp(base_of(input), ".") != 0 && is_in_output(pl, input);
+    return inputs_n > 1 && strcmp(basename(input), ".") != 0 && is_in_output(pl, input);
 }
 
 static int add_input(struct planner *pl, const char *const *inputs, size_t n, size_t i)
@@ -458,22 +442,20 @@ static int add_input(struct planner *pl, const char *const *inputs, size_t n, si
 
 static void add_root(struct planner *pl, const char *path)
 {
-    char *root = mr__path_tidy(path);
+    SCOPED_TEXT root = mr__path_tidy(path);
     if (!mr__name_get(pl->roots, slice_str(root), NULL)) buf_append(&pl->plan->roots, root, strlen(root) + 1);
     mr__name_put(pl->roots, slice_str(root), 0);
-    free(root);
 }
 
 /* Names are relative to a directory itself, to a file's parent, or to the last directory before a wildcard. */
 static void enter_root(struct planner *pl, const char *input)
 {
     struct stat st;
-    char *fixed = mr__str(slice_of(input, strcspn(input, lstat(input, &st) == 0 ? "" : "*?[{")));
-    if (stat(input, &st) < 0 || !S_ISDIR(st.st_mode)) fixed[base_of(fixed) - fixed] = 0;
+    SCOPED_TEXT fixed = mr__str(slice_of(input, strcspn(input, lstat(input, &st) == 0 ? "" : "*?[{")));
+    if (stat(input, &st) < 0 || !S_ISDIR(st.st_mode)) fixed[basename(fixed) - fixed] = 0;
     pl->root_bytes = strlen(fixed);
     mr__earlier_enter(pl->earlier, input + pl->root_bytes);
     add_root(pl, *fixed ? fixed : ".");
-    free(fixed);
 }
 
 /* A list from find(1) has an output that lies below the input, and the directories of its jobs. */
@@ -481,14 +463,12 @@ static bool lists_results(struct planner *pl, const char *path, size_t root_byte
 {
     pl->root_bytes = root_bytes;
     if (!pl->options->is_update || !pl->options->output) return false;
-    char *output = mr__path_tidy(pl->options->output);
+    SCOPED_TEXT output = mr__path_tidy(pl->options->output);
     check(output);
-    char *jobs = str_printf("%.*s.%s.mr-", (int)mr__parent(output).n, output, basename(output));
+    SCOPED_TEXT jobs = str_printf("%.*s.%s.mr-", (int)mr__parent(output).n, output, basename(output));
     bool inside = mr__starts_with(slice_str(path), slice_str(output)) && strchr("/", path[strlen(output)]);
     bool found = strlen(output) > root_bytes && (inside || mr__starts_with(slice_str(path), slice_str(jobs)));
     if (found && inside) pass_over_results(pl, output);
-    free(jobs);
-    free(output);
     return found;
 }
 
@@ -502,10 +482,9 @@ static int add_listed(void *arg, const char *path, size_t root_bytes)
         mr__warn(&pl->plan->warnings, "%s is a directory and was not read; --files-from takes only files", path);
         return 0;
     }
-    char *earlier = mr__earlier_find(pl->earlier, path, root_bytes);
+    SCOPED_TEXT earlier = mr__earlier_find(pl->earlier, path, root_bytes);
     if (earlier && is_selected(pl, path))
         mr__warn(&pl->plan->warnings, "%s holds results of this job, and is read because --files-from names them", earlier);
-    free(earlier);
     int rc = add_path(pl, path, false);
     mr__name_put(pl->seen, slice_str(path), 0);
     return rc;
@@ -556,10 +535,8 @@ static void note_empty_input(struct planner *pl, const char *input)
     struct stat st;
     if (stat(input, &st) == 0 && !S_ISDIR(st.st_mode)) return;
     if (!p->empty_input) p->empty_input = str_printf("%s", input);
-    char *fixed = mr__str(slice_of(input, pl->root_bytes)), *root = mr__path_tidy(*fixed ? fixed : ".");
+    SCOPED_TEXT fixed = mr__str(slice_of(input, pl->root_bytes)), root = mr__path_tidy(*fixed ? fixed : ".");
     buf_append(&p->empty_roots, root, strlen(root) + 1);
-    free(root);
-    free(fixed);
 }
 
 bool mr__plan_has_root(const struct buf *roots, const char *root)
@@ -579,7 +556,7 @@ void mr__plan_explain_lack(const struct plan *p, const char *input, const char *
 static bool may_have_records(const struct input_file *file, const struct format *f)
 {
     struct split_reader *in = NULL;
-    struct buf why = {0};
+    SCOPED_BUF why = {0};
     struct slice chunk;
     uint64_t at;
     if (f->input == MR_IN_FILES || file->size > TINY_BYTES) return true;
@@ -587,7 +564,6 @@ static bool may_have_records(const struct input_file *file, const struct format 
     bool may = mr__split_open(file, 0, file->size, f, &in, &why) < 0 ||
                mr__split_next(in, &chunk, &at, &why) != 0;
     mr__split_close(in);
-    buf_free(&why);
     return may;
 }
 

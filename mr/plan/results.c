@@ -40,7 +40,7 @@ int mr__results_walk(const char *directory, mr_result_fn *visit, void *arg, stru
     const FTSENT *e = NULL;
     struct stat root = {0};
     int rc = 0;
-    *tally = (struct mr_tally){0};
+    if (tally) *tally = (struct mr_tally){0};
     while (walk && rc == 0 && (e = fts_read(walk))) {
         if (e->fts_info == FTS_DNR || e->fts_info == FTS_ERR || e->fts_info == FTS_NS) {
             rc = -e->fts_errno;
@@ -48,7 +48,7 @@ int mr__results_walk(const char *directory, mr_result_fn *visit, void *arg, stru
             root = *e->fts_statp;
         } else if (e->fts_info != FTS_DP) {
             struct mr_result result = {e->fts_path, e->fts_path + strlen(directory) + 1, e->fts_statp, &root};
-            count(tally, &result);
+            if (tally) count(tally, &result);
             if (visit) rc = visit(arg, &result);
         }
     }

@@ -25,7 +25,7 @@ static inline uint64_t mr__results_hash(const char *name, uint64_t size) { retur
 /* Returns 0 or a negative errno, which ends the walk. */
 typedef int mr_result_fn(void *arg, const struct mr_result *result);
 
-/* Visits everything below `directory`, parents first, and follows no symbolic link. `visit` may be NULL. */
+/* Visits everything below `directory`, parents first, and follows no symbolic link. `visit` and `tally` may be NULL. */
 int mr__results_walk(const char *directory, mr_result_fn *visit, void *arg, struct mr_tally *tally);
 
 /* Returns true if the directory of a job has attempts of `mr each`. */

@@ -64,8 +64,7 @@ bool mr__select_matches_deep(const char *pattern, const char *name)
     if (is_deep && mr__select_matches_deep(pattern, below)) return true;
     if (is_deep && length == 2) return mr__select_matches_deep(rest, name);
     SCOPED_TEXT level = mr__str(slice_of(pattern, length)), own = mr__str(slice_of(name, n)), extended = extend(level);
-    bool found = fnmatch(extended, own, FNM_EXTMATCH) == 0;
-    return found && mr__select_matches_deep(rest, below);
+    return fnmatch(extended, own, FNM_EXTMATCH) == 0 && mr__select_matches_deep(rest, below);
 }
 
 static bool is_anchored(const char *given) { return *skip_prefix(given, ".") == '/'; }

@@ -623,17 +623,14 @@ int mr__split_check_end(const struct split_reader *r, struct buf *why)
 
 uint64_t mr__split_complete_bytes(struct split_reader *r)
 {
-    struct buf unused = {0}, tail = {0};
+    SCOPED_BUF unused = {0}, tail = {0};
     struct slice chunk;
     uint64_t at;
     int rc;
     while ((rc = mr__split_next(r, &chunk, &at, &unused)) > 0) continue;
     if (rc == -EBADMSG && r->csv.fault != CSV_TEXT_AFTER_QUOTE)
         mr__decoder_reverse(&r->source.decoder, slice_after(rest_of(r), r->given), &tail);
-    uint64_t end = r->planned->size - min_u64(r->planned->size, tail.n);
-    buf_free(&tail);
-    buf_free(&unused);
-    return end;
+    return r->planned->size - min_u64(r->planned->size, tail.n);
 }
 
 int mr__split_advance(struct split_reader *r, uint64_t offset, struct buf *why)
@@ -665,7 +662,7 @@ void mr__input_locate(const struct input_file *file, const struct format *f, uin
                       struct buf *row)
 {
     struct source s = {.format = f, .path = file->path, .fd = open(file->path, O_RDONLY | O_CLOEXEC), .size = file->size};
-    struct buf unused = {0};
+    SCOPED_BUF unused = {0};
     bool is_open = mr__input_check(file, s.fd) == 0 && mr__source_open(&s, &unused) == 0;
     if (is_open && offset <= (mr__source_seekable(&s) ? FAR_BYTES : NEAR_BYTES))
         buf_printf(out, "%s, line %llu", mr__input_name(file), mr__source_quote(&s, offset, row));
@@ -673,7 +670,6 @@ void mr__input_locate(const struct input_file *file, const struct format *f, uin
         buf_printf(out, "%s, byte %llu", mr__input_name(file), (unsigned long long)offset);
     mr__source_close(&s);
     if (s.fd >= 0) close(s.fd);
-    buf_free(&unused);
 }
 
 void mr__split_limit(struct split_reader *r, uint64_t bytes) { r->left = bytes; }

@@ -2,7 +2,6 @@
 #include "mr/plan/unchanged.h"
 
 #include <fcntl.h>
-#include <stdlib.h>
 #include <unistd.h>
 
 #include "mr/input/source.h"
@@ -17,11 +16,10 @@ int mr__input_mark(int fd, uint64_t size, uint64_t *mark)
     struct stat st;
     if (fstat(fd, &st) < 0) return -errno;
     size_t n = min_u64(size, MARKED_BYTES);
-    uint8_t *ends = xmalloc(2 * n + 1);
+    SCOPED_TEXT ends = xmalloc(2 * n + 1);
     int64_t got = file_read_at(fd, ends, n, 0);
     if (got == (int64_t)n) got = file_read_at(fd, ends + n, n, size - n);
     if (got == (int64_t)n) *mark = hash64(st.st_ino, ends, 2 * n) | 1;
-    free(ends);
     if (got < 0) return (int)got;
     return got == (int64_t)n ? 0 : -ESTALE;
 }

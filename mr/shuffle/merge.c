@@ -332,7 +332,7 @@ int mr__merge_open(const struct run_source *v, size_t n, const struct merge_opti
     if (rc == 0) rc = open_level(m, in, (uint32_t)n, o);
     free(in);
     m->records = 0;
-    *failed = m->failed;
+    if (failed) *failed = m->failed;
     if (rc < 0) {
         mr__merge_close(m);
         return rc;

@@ -117,7 +117,7 @@ static void writer_free(struct run_writer *w)
 int mr__run_finish(struct run_writer *w, uint64_t *digest, uint64_t *records)
 {
     uint8_t head[HEADER_BYTES];
-    struct buf index = {0};
+    SCOPED_BUF index = {0};
 
     move_to(w, w->parts - 1);
     end_block(w);
@@ -139,7 +139,6 @@ int mr__run_finish(struct run_writer *w, uint64_t *digest, uint64_t *records)
     if (records) *records = w->records;
     int err = w->err;
     if (err) unlink(w->path);
-    buf_free(&index);
     writer_free(w);
     return err;
 }
@@ -178,7 +177,7 @@ static int read_index(int fd, uint32_t parts, struct buf *index, uint64_t *index
 
 int mr__run_find(int fd, uint32_t parts, uint32_t part, struct run_range *out)
 {
-    struct buf index = {0};
+    SCOPED_BUF index = {0};
     uint64_t end = 0;
     int rc;
 
@@ -189,6 +188,5 @@ int mr__run_find(int fd, uint32_t parts, uint32_t part, struct run_range *out)
         *out = (struct run_range){load_u64(p), load_u64(p + 8), load_u64(p + 16)};
         if (out->off < HEADER_BYTES || out->off > end || out->bytes > end - out->off) rc = QE_CORRUPT;
     }
-    buf_free(&index);
     return rc;
 }

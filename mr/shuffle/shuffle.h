@@ -60,7 +60,7 @@ struct merge_options {
 };
 struct merge;
 int mr__merge_open(const struct run_source *v, size_t n, const struct merge_options *o, struct merge **out,
-                   size_t *failed);
+                   size_t *failed); /* may be NULL */
 struct sorted *mr__merge_sorted(struct merge *m);
 size_t mr__merge_failed(const struct merge *m);        /* after the stream ended with an error: as *failed above */
 uint64_t mr__merge_records(const struct merge *m);     /* handed out so far */

@@ -147,7 +147,7 @@ static void close_shares(struct mr_unfold *u)
 static struct sorted *merge_spills(struct mr_unfold *u)
 {
     close_shares(u);
-    if (!u->pairs.err) keep_error(u, mr__merge_open(u->spills, u->spills_n, u->space, &u->spilled, &(size_t){0}));
+    if (!u->pairs.err) keep_error(u, mr__merge_open(u->spills, u->spills_n, u->space, &u->spilled, NULL));
     return u->pairs.err ? NULL : mr__merge_sorted(u->spilled);
 }
 
@@ -347,7 +347,7 @@ static void run_first_round(struct mr_unfold *u)
     mr__collect_free(u->counts);
     mr__arena_release();
     u->counts = NULL;
-    if (!u->pairs.err) keep_error(u, mr__merge_open(&source, 1, u->space, &u->second, &(size_t){0}));
+    if (!u->pairs.err) keep_error(u, mr__merge_open(&source, 1, u->space, &u->second, NULL));
     if (u->pairs.err) return;
     u->stored = mr__merge_sorted(u->second);
     read_stored(u);

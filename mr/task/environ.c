@@ -8,7 +8,7 @@
 
 #include "mr/util.h"
 
-void mr__environment_add(struct environment *e, const char *format, ...)
+static __attribute__((format(printf, 2, 3))) void add(struct environment *e, const char *format, ...)
 {
     struct buf text = {0};
     va_list args;
@@ -25,11 +25,11 @@ void mr__environment_add(struct environment *e, const char *format, ...)
 static void add_params(const struct format *f, struct environment *e)
 {
     for (size_t i = 0; i < f->params_n; i++) {
-        mr__environment_add(e, "%s", f->params[i]);
+        add(e, "%s", f->params[i]);
         for (char *p = e->v[e->n - 1]; *p != '='; p++)
             if (!isalnum((unsigned char)*p)) *p = '_';
     }
-    for (size_t i = 0; i < f->params_n; i++) mr__environment_add(e, "%s", f->params[i]);
+    for (size_t i = 0; i < f->params_n; i++) add(e, "%s", f->params[i]);
 }
 
 /* Sets each of the space-separated `names`. */
@@ -37,7 +37,7 @@ static void add_text(struct environment *e, const char *names, const char *value
 {
     while (*names) {
         size_t n = strcspn(names, " ");
-        mr__environment_add(e, "%.*s=%s", (int)n, names, value);
+        add(e, "%.*s=%s", (int)n, names, value);
         names += n + (names[n] == ' ');
     }
 }
@@ -53,14 +53,12 @@ static void add_number(struct environment *e, const char *names, uint64_t value)
 static void add_identifiers(const struct program_context *c, struct environment *e)
 {
     char phase = c->path ? 'm' : 'r';
-    char *job = str_printf("job_%s_0001", c->job), *task = str_printf("task_%s_0001_%c_%06u", c->job, phase, c->task);
-    char *attempt = str_printf("attempt_%s_0001_%c_%06u_%u", c->job, phase, c->task, c->epoch << 16 | c->attempt);
+    SCOPED_TEXT job = str_printf("job_%s_0001", c->job),
+                task = str_printf("task_%s_0001_%c_%06u", c->job, phase, c->task);
+    SCOPED_TEXT attempt = str_printf("attempt_%s_0001_%c_%06u_%u", c->job, phase, c->task, c->epoch << 16 | c->attempt);
     add_text(e, "mapreduce_job_id mapred_job_id", job);
     add_text(e, "mapreduce_task_id mapred_tip_id", task);
     add_text(e, "mapreduce_task_attempt_id mapred_task_id", attempt);
-    free(job);
-    free(task);
-    free(attempt);
 }
 
 void mr__environment(const struct program_context *c, struct environment *e)

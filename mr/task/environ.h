@@ -11,7 +11,6 @@ struct environment {
 
 /* The job's parameters and the task's variables, under our names and under Hadoop's. */
 void mr__environment(const struct program_context *c, struct environment *e);
-__attribute__((format(printf, 2, 3))) void mr__environment_add(struct environment *e, const char *format, ...);
 void mr__environment_free(struct environment *e);
 
 #endif

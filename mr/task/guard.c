@@ -32,7 +32,7 @@ static int read_answer(int from, struct buf *to)
 int mr__guard(int (*fn)(void *arg, struct buf *answer), void *arg, struct buf *answer, bool *crashed)
 {
     int fds[2], rc;
-    struct buf message = {0};
+    SCOPED_BUF message = {0};
 
     *crashed = false;
     if (pipe2(fds, O_CLOEXEC) < 0) return -errno;
@@ -55,6 +55,5 @@ int mr__guard(int (*fn)(void *arg, struct buf *answer), void *arg, struct buf *a
         rc = (int)load_u32(message.p);
         put_bytes(answer, slice_sub(buf_slice(&message), 4, message.n - 4));
     }
-    buf_free(&message);
     return rc;
 }

@@ -104,9 +104,8 @@ static int spread_part(const struct job *j, uint32_t m, uint32_t r, const char *
     struct slice key, value;
     struct merge *in = NULL;
     struct writer w;
-    size_t failed;
 
-    int rc = mr__merge_open(&source, 1, &o, &in, &failed);
+    int rc = mr__merge_open(&source, 1, &o, &in, NULL);
     if (rc < 0) return cannot(why, rc, "read", run);
     rc = writer_open(&w, mr__lab_map_file(j, m, r), why);
     struct sorted *s = mr__merge_sorted(in);
@@ -126,26 +125,13 @@ int mr__lab_spread(const struct job *j, uint32_t m, const char *run, const char 
 
 /* ---- reading ---- */
 
-static int read_whole(const char *path, struct buf *out, struct buf *why)
-{
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    int64_t n = fd < 0 ? -errno : 1;
-    buf_clear(out);
-    while (n > 0) {
-        buf_reserve(out, WRITE_BYTES);
-        n = file_read_at(fd, out->p + out->n, WRITE_BYTES, out->n);
-        if (n > 0) out->n += (size_t)n;
-    }
-    if (fd >= 0) close(fd);
-    return n < 0 ? cannot(why, (int)n, "read", path) : 0;
-}
-
 /* Takes over `path`. */
-static int collect_file(struct collect *to, char *path, struct buf *text, struct buf *why)
+static int collect_file(struct collect *to, char *path, struct buf *why)
 {
-    struct buf key = {0}, value = {0};
-    int rc = read_whole(path, text, why), got = 0;
-    struct slice rest = buf_slice(text), what;
+    SCOPED_BUF text = {0}, key = {0}, value = {0};
+    int rc = file_read(path, SIZE_MAX, &text), got = 0;
+    if (rc < 0) cannot(why, rc, "read", path);
+    struct slice rest = buf_slice(&text), what;
 
     while (rc == 0 && (got = mr__lab_get(&rest, &key, &value)) > 0)
         mr__collect_pair(to, buf_slice(&key), buf_slice(&value));
@@ -154,80 +140,59 @@ static int collect_file(struct collect *to, char *path, struct buf *text, struct
         rc = got;
     }
     if (rc == 0) rc = mr__collect_error(to, &what);
-    buf_free(&key);
-    buf_free(&value);
     free(path);
     return rc;
 }
 
-/* All pairs of the files by key. The callback's `arg` is what it likes. */
+/* All pairs of the files by key: of the map files for a reduce task, or of the results for the merge. */
 struct gathering {
     const struct job *job;
     const char *dir;
     struct buf *why;
-    char *(*file)(const struct gathering *g, uint32_t i);
     uint32_t n, r;
     int (*use)(struct gathering *g, struct sorted *in);
-    void *arg;
+    const struct program *program; /* NULL: the merge */
+    const struct program_context *c;
 };
 
 static int gather(struct gathering *g)
 {
-    char *run = str_printf("%s/lab-%d", g->dir, (int)getpid());
+    SCOPED_TEXT run = str_printf("%s/lab-%d", g->dir, (int)getpid());
     struct collect_options co = {
         .parts = 1, .format = &mr__format_default, .memory = g->job->memory, .dir = g->dir, .name = "lab"};
     struct merge_options mo = {.dir = g->dir, .name = "lab", .memory = g->job->memory};
     struct run_source source = {.path = run, .parts = 1};
     struct collect *all = mr__collect_new(&co);
     struct merge *in = NULL;
-    struct buf text = {0};
-    size_t failed;
     int rc = 0;
 
-    for (uint32_t i = 0; i < g->n && rc == 0; i++) rc = collect_file(all, g->file(g, i), &text, g->why);
-    buf_free(&text);
+    for (uint32_t i = 0; i < g->n && rc == 0; i++)
+        rc = collect_file(all, g->program ? mr__lab_map_file(g->job, i, g->r) : mr__lab_result_file(g->job, i), g->why);
     if (rc == 0) rc = mr__collect_finish(all, run, NULL, NULL);
     mr__collect_free(all);
-    if (rc == 0) rc = mr__merge_open(&source, 1, &mo, &in, &failed);
+    if (rc == 0) rc = mr__merge_open(&source, 1, &mo, &in, NULL);
     if (rc == 0) rc = g->use(g, mr__merge_sorted(in));
     if (rc < 0) cannot(g->why, rc, "sort in", g->dir);
     mr__merge_close(in);
     unlink(run);
-    free(run);
     return rc;
 }
 
 /* ---- reduce and merge ---- */
 
-static char *map_file(const struct gathering *g, uint32_t i) { return mr__lab_map_file(g->job, i, g->r); }
-static char *result_file(const struct gathering *g, uint32_t i) { return mr__lab_result_file(g->job, i); }
-
-struct reducing {
-    const struct program *program;
-    const struct program_context *c;
-};
-
 static int reduce(struct gathering *g, struct sorted *in)
 {
-    const struct reducing *r = g->arg;
     struct writer w;
     int rc = writer_open(&w, mr__lab_result_file(g->job, g->r), g->why);
-    if (rc == 0) rc = mr__program_reduce(r->program, PROGRAM_REDUCE, r->c, in, &w.sink, g->why);
+    if (rc == 0) rc = mr__program_reduce(g->program, PROGRAM_REDUCE, g->c, in, &w.sink, g->why);
     return writer_close(&w, rc);
 }
 
 int mr__lab_reduce(const struct job *j, const struct program *p, const struct program_context *c, uint32_t r,
                    const char *dir, struct buf *why)
 {
-    struct reducing what = {p, c};
-    struct gathering g = {.job = j,
-                          .dir = dir,
-                          .why = why,
-                          .file = map_file,
-                          .n = j->lab_maps,
-                          .r = r,
-                          .use = reduce,
-                          .arg = &what};
+    struct gathering g = {
+        .job = j, .dir = dir, .why = why, .n = j->lab_maps, .r = r, .use = reduce, .program = p, .c = c};
     return gather(&g);
 }
 
@@ -242,7 +207,6 @@ static int merge(struct gathering *g, struct sorted *in)
 
 int mr__lab_merge(const struct job *j, const char *dir, struct buf *why)
 {
-    struct gathering g = {
-        .job = j, .dir = dir, .why = why, .file = result_file, .n = j->reducers, .use = merge};
+    struct gathering g = {.job = j, .dir = dir, .why = why, .n = j->reducers, .use = merge};
     return gather(&g);
 }

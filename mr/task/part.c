@@ -69,10 +69,8 @@ static void write_pair(struct sink *s, struct slice key, struct slice value)
 
 static void write_bytes(struct sink *s, struct slice bytes)
 {
-    uint64_t lines = 0;
-    for (size_t at = 0; (at += mr__find(slice_after(bytes, at), '\n')) < bytes.n; at++) lines++;
     put_bytes(&part_of(s)->pending, bytes);
-    count_records(part_of(s), lines);
+    count_records(part_of(s), mr__count(bytes, '\n'));
 }
 
 static void write_row_of_line(struct sink *s, struct slice line)

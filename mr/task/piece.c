@@ -58,8 +58,7 @@ static int copy_runs(const struct piece_work *w, const struct run_source *runs, 
     struct merge_options o = {
         .dir = w->at->dir, .name = name, .memory = w->job->memory, .touch = w->touch, .arg = w->arg};
     struct merge *in = NULL;
-    size_t failed = 0;
-    int rc = mr__merge_open(runs, n, &o, &in, &failed);
+    int rc = mr__merge_open(runs, n, &o, &in, NULL);
     if (rc == 0) {
         rc = w->copy(w->arg, mr__merge_sorted(in), &out->sink);
         sum->run_bytes += mr__merge_bytes(in);

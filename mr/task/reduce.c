@@ -5,6 +5,7 @@
  * line cannot carry: keys with TAB or LF and values with LF, towards a command. */
 #include <stdlib.h>
 
+#include "base/scoped.h"
 #include "mr/rows/context.h"
 #include "mr/task/environ.h"
 #include "mr/job/query.h"
@@ -162,7 +163,7 @@ static int append_pair(const struct format *f, struct buf *b, struct slice key, 
 static int feed_all(struct stream *s, const struct program_context *c, struct sorted *in, struct command_output *out,
                     struct buf *why)
 {
-    struct buf lines = {0};
+    SCOPED_BUF lines = {0};
     struct slice key, value;
     int rc = 0;
 
@@ -177,7 +178,6 @@ static int feed_all(struct stream *s, const struct program_context *c, struct so
     }
     if (rc == 0) rc = in->err;
     if (rc == 0) rc = mr__stream_feed(s, buf_slice(&lines), why);
-    buf_free(&lines);
     return rc;
 }
 

@@ -1,20 +1,13 @@
 /* reporter.c - reporter.h. */
 #include "mr/task/reporter.h"
 
+#include "base/affix.h"
 #include "mr/job/warning.h"
 #include "mr/util.h"
 #include "util/supervisor.h"
 
 #define COUNTER "reporter:counter:"
 #define STATUS  "reporter:status:"
-
-static bool begins(struct slice *line, const char *word)
-{
-    size_t n = strlen(word);
-    if (line->n < n || memcmp(line->p, word, n) != 0) return false;
-    *line = slice_sub(*line, n, line->n - n);
-    return true;
-}
 
 /* Different names stay different: invalid bytes, and the characters in `special`, are escaped. */
 static void put_name(struct buf *b, struct slice s, const char *special)
@@ -35,7 +28,7 @@ static void put_name(struct buf *b, struct slice s, const char *special)
 static bool take_counter(struct reporter *r, struct slice s)
 {
     const uint8_t *first = memchr(s.p, ',', s.n), *last = memrchr(s.p, ',', s.n);
-    struct buf name = {0};
+    SCOPED_BUF name = {0};
     int64_t n;
 
     if (!first || last == first || !mr__number(text_trim(slice_after(s, (size_t)(last - s.p) + 1)), &n)) return false;
@@ -45,7 +38,6 @@ static bool take_counter(struct reporter *r, struct slice s)
     if (!mr__counters_add(r->c->counters, buf_slice(&name), n) && r->why.n == 0)
         buf_printf(&r->why, "the counter '%.*s' cannot be kept: a name has at most %u bytes, and a job at most %u counters",
                    (int)min_u64(name.n, 100), name.p, MR_COUNTER_NAME_MAX, MR_COUNTERS_MAX);
-    buf_free(&name);
     return true;
 }
 
@@ -63,14 +55,14 @@ bool mr__reporter_line(void *reporter, struct slice line)
     struct reporter *r = reporter;
 
     if (line.n && line.p[line.n - 1] == '\r') line.n--;
-    if (begins(&line, COUNTER)) {
+    if (slice_take_prefix(&line, COUNTER)) {
         if (!take_counter(r, line)) {
             if (r->c->counters->warnings.n == 0)
                 mr__warn(&r->c->counters->warnings, "the counter '%s' was ignored; write GROUP,NAME,N with an integer N",
                          text_show(line).text);
             return false;
         }
-    } else if (begins(&line, STATUS)) {
+    } else if (slice_take_prefix(&line, STATUS)) {
         buf_clear(&r->status);
         put_bytes(&r->status, slice_sub(line, 0, min_u64(line.n, 200)));
     } else {

@@ -60,7 +60,7 @@ static int in_child(void *arg, struct buf *answer)
 {
     struct attempt *a = arg;
     struct task_result r = {.phase = a->task->phase, .no = a->task->no, .attempt = a->task->attempt};
-    struct buf omit = {0};
+    SCOPED_BUF omit = {0};
     a->o->skip->records = 0;
     int rc = a->kind == SURVEY ? mr__survey_run(a->o, &r, &omit) : a->o->run(a->o->arg, &r, a->kind == WHOLE);
     put_u64(answer, a->o->skip->records);
@@ -68,7 +68,6 @@ static int in_child(void *arg, struct buf *answer)
     put_u64(answer, a->o->skip->last.len);
     put_u32(answer, a->o->skip->last.file);
     put_slice32(answer, buf_slice(&omit));
-    buf_free(&omit);
     mr__result_encode(answer, &r);
     return rc;
 }
@@ -88,7 +87,7 @@ static int decode_answer(struct slice answer, struct skip *skip, struct task_res
 static int run_once(const struct skip_options *o, struct task_result *r, enum run_kind kind, bool *crashed)
 {
     struct attempt a = {o, r, kind};
-    struct buf answer = {0};
+    SCOPED_BUF answer = {0};
     struct task_result got;
 
     if (o->skip->mark) *o->skip->mark = (struct skip_mark){0};
@@ -109,7 +108,6 @@ static int run_once(const struct skip_options *o, struct task_result *r, enum ru
     } else {
         rc = -EBADMSG;
     }
-    buf_free(&answer);
     return rc;
 }
 
@@ -418,7 +416,7 @@ static bool suits_survey(const struct skip_options *o)
 /* The second run gets a new process, in which the program has never seen a bad record. */
 static int run_surveyed(const struct skip_options *o, struct task_result *r, bool *crashed)
 {
-    struct buf lines = {0};
+    SCOPED_BUF lines = {0};
     int rc = run_once(o, r, SURVEY, crashed);
     if (rc == 0 && o->skip->n) {
         put_bytes(&lines, buf_slice(&r->counters.skipped));
@@ -426,7 +424,6 @@ static int run_surveyed(const struct skip_options *o, struct task_result *r, boo
         if (rc == 0) r->counters.built_in[MR_SKIPPED] = o->skip->n;
         if (rc == 0) put_bytes(&r->counters.skipped, buf_slice(&lines));
     }
-    buf_free(&lines);
     free(o->skip->v);
     *o->skip = (struct skip){.limit = UINT64_MAX};
     return rc;

@@ -45,7 +45,5 @@ int mr__stream_feed(struct stream *s, struct slice bytes, struct buf *why);
  * had to be ended while it wrote a result. */
 int mr__stream_close(struct stream *s, struct buf *why);
 void mr__stream_kill(struct stream *s);            /* SIGKILL for all its processes, wait, free; NULL is allowed */
-/* "exited with status 1", "was killed by signal 9 (Killed)"; 127 and 126 are explained. */
-void mr__wait_text(struct buf *b, const char *command, int wait_status);
 
 #endif

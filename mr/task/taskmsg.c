@@ -124,11 +124,10 @@ void mr__result_free(struct task_result *r)
 
 static void code_counters(struct codec c, struct counters *counters)
 {
-    struct buf encoded = {0};
+    SCOPED_BUF encoded = {0};
     if (!c.reads) mr__counters_encode(&encoded, counters);
     code_buf32(c, encoded);
     codec_expect(c, mr__counters_decode(buf_slice(&encoded), counters));
-    buf_free(&encoded);
 }
 
 static void code_result(struct codec c, struct task_result *r)

@@ -22,10 +22,9 @@ static int add_record(int fd, struct slice body)
 
 int mr__estate_begin(const char *dir, const char *job)
 {
-    char *path = str_printf("%s/" MR_ESTATE_NAME, dir);
+    SCOPED_TEXT path = str_printf("%s/" MR_ESTATE_NAME, dir);
     int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     int rc = fd < 0 ? -errno : add_record(fd, slice_str(job));
-    free(path);
     if (rc == 0) return fd;
     if (fd >= 0) close(fd);
     return rc;
@@ -35,12 +34,11 @@ int mr__estate_add(int fd, const struct buf *result) { return add_record(fd, buf
 
 static bool is_whole(const char *dir, const struct task_result *r, uint32_t parts)
 {
-    char *path = mr__map_output(dir, r->no, r->attempt);
+    SCOPED_TEXT path = mr__map_output(dir, r->no, r->attempt);
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     struct run_range range;
     bool whole = fd >= 0 && mr__run_find(fd, parts, 0, &range) == 0;
     if (fd >= 0) close(fd);
-    free(path);
     return whole;
 }
 
@@ -53,13 +51,12 @@ struct estate {
 
 struct estate *mr__estate_open(const char *dir, const char *job, uint32_t parts)
 {
-    char *path = str_printf("%s/" MR_ESTATE_NAME, dir);
+    SCOPED_TEXT path = str_printf("%s/" MR_ESTATE_NAME, dir);
     struct estate *e = xcalloc(1, sizeof *e);
     *e = (struct estate){.dir = str_printf("%s", dir), .parts = parts};
     if (file_read(path, LIST_MAX, &e->list) == 0) e->rest = buf_slice(&e->list);
     struct slice id;
     if (!mr__record_take(&e->rest, &id) || !slice_eq(id, slice_str(job))) e->rest = (struct slice){0};
-    free(path);
     return e;
 }
 

@@ -37,38 +37,33 @@ struct executor {
 
 int mr__exec_send(int fd, uint8_t type, struct slice payload)
 {
-    uint8_t head[5];
-    struct buf b = {0};
-    store_u32(head, (uint32_t)payload.n);
-    head[4] = type;
-    put_bytes(&b, slice_of(head, sizeof head));
+    SCOPED_BUF b = {0};
+    put_u32(&b, (uint32_t)payload.n);
+    put_u8(&b, type);
     put_bytes(&b, payload);
-    int rc = file_write_all(fd, b.p, b.n);
-    buf_free(&b);
-    return rc;
+    return file_write_all(fd, b.p, b.n);
+}
+
+static void send_number(const struct executor *x, uint8_t type, uint64_t n)
+{
+    uint8_t payload[8];
+    store_u64(payload, n);
+    if (mr__exec_send(x->out, type, slice_of(payload, sizeof payload)) < 0) _exit(1);
 }
 
 static void touch(void *arg, uint64_t bytes)
 {
     struct executor *x = arg;
-    uint8_t payload[8];
     uint64_t now = mr__now();
 
     x->bytes += bytes;
     if (now - x->touched < TOUCH_NS) return;
-    store_u64(payload, x->bytes);
-    if (mr__exec_send(x->out, MR_EXEC_TOUCH, slice_of(payload, sizeof payload)) < 0) _exit(1);
+    send_number(x, MR_EXEC_TOUCH, x->bytes);
     x->touched = now;
     x->bytes = 0;
 }
 
-static void weigh(void *arg, uint64_t bytes)
-{
-    struct executor *x = arg;
-    uint8_t payload[8];
-    store_u64(payload, bytes);
-    if (mr__exec_send(x->out, MR_EXEC_WEIGHT, slice_of(payload, sizeof payload)) < 0) _exit(1);
-}
+static void weigh(void *arg, uint64_t bytes) { send_number(arg, MR_EXEC_WEIGHT, bytes); }
 
 /* Keeps the memory that a task frees for the next task, which would otherwise fault every page in again. */
 static void retain_heap(uint64_t memory)
@@ -98,7 +93,7 @@ static int take_task(struct executor *x, struct slice in)
     struct task_place at = {
         .dir = x->dir, .input = &x->input, .opens_input = &x->opens_input, .touch = touch, .weigh = weigh, .arg = x};
     struct task_result result;
-    struct buf out = {0};
+    SCOPED_BUF out = {0};
     struct task task;
 
     if (!x->dir) return -EBADMSG;
@@ -115,7 +110,6 @@ static int take_task(struct executor *x, struct slice in)
     }
     mr__result_encode(&out, &result);
     rc = mr__exec_send(x->out, MR_EXEC_RESULT, buf_slice(&out));
-    buf_free(&out);
     mr__result_free(&result);
     mr__task_free(&task);
     return rc;
@@ -139,7 +133,7 @@ static int take_one(struct executor *x, struct buf *payload)
 int mr_executor(void)
 {
     struct executor x = {.input.fd = -1};
-    struct buf payload = {0};
+    SCOPED_BUF payload = {0};
     int rc = 0, null = open("/dev/null", O_RDONLY | O_CLOEXEC);
 
     caller_state();
@@ -153,7 +147,6 @@ int mr_executor(void)
     supervisor_reuse(true);
     while (rc == 0) rc = take_one(&x, &payload);
     supervisor_reuse(false);
-    buf_free(&payload);
     buf_free(&x.broken);
     mr__split_forget(&x.input);
     mr__programs_close(&x.programs);

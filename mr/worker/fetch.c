@@ -119,10 +119,9 @@ static int open_output(struct serving *s, struct slice payload)
     if (!s->server->job || !slice_eq(job, slice_str(s->server->job))) return -ENOENT;
     int rc = -ENOENT;
     for (size_t i = 0; i < s->server->dirs_n && rc == -ENOENT; i++) {
-        char *path = mr__map_output(s->server->dirs[i], map, attempt);
+        SCOPED_TEXT path = mr__map_output(s->server->dirs[i], map, attempt);
         s->fd = open(path, O_RDONLY | O_CLOEXEC);
         rc = s->fd < 0 ? -errno : 0;
-        free(path);
     }
     if (rc == 0) rc = mr__run_find(s->fd, parts, part, &range);
     if (rc < 0) return rc;
@@ -200,16 +199,14 @@ static void end(struct fetch *f, int err, enum fetch_fault fault)
 
 int mr__fetch_ask(struct conn *c, const char *job, struct fetch_output output, uint32_t parts, uint32_t part)
 {
-    struct buf b = {0};
+    SCOPED_BUF b = {0};
     put_slice16(&b, slice_str(job));
     put_u32(&b, output.map);
     put_u32(&b, output.attempt);
     put_u32(&b, parts);
     put_u32(&b, part);
     struct slice s = buf_slice(&b);
-    int rc = conn_send(c, MR_FETCH, &s, 1);
-    buf_free(&b);
-    return rc;
+    return conn_send(c, MR_FETCH, &s, 1);
 }
 
 static void ask(struct fetch *f)

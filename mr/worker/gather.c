@@ -66,12 +66,9 @@ static char *get_text(struct reader *r)
 
 char *mr__gather_address(struct reader *r, const char *coordinator)
 {
-    char *addr = get_text(r);
+    SCOPED_TEXT addr = get_text(r);
     struct slice host = address_host_part(coordinator);
-    if (addr[0] != ':' || !coordinator[host.n]) return addr;
-    char *full = str_printf("%.*s%s", (int)host.n, coordinator, addr);
-    free(addr);
-    return full;
+    return str_printf("%.*s%s", addr[0] == ':' && coordinator[host.n] ? (int)host.n : 0, coordinator, addr);
 }
 
 static void get_holders(struct reader *r, struct gather *g)
@@ -252,8 +249,7 @@ void mr__gather_cancel(struct gather *g)
 
 void mr__gather_clean(const char *dir, const struct task *t)
 {
-    char *prefix = str_printf("%s/fetch-", dir);
+    SCOPED_TEXT prefix = str_printf("%s/fetch-", dir);
     for (size_t i = 0; i < t->sources_n; i++)
         if (strncmp(t->sources[i].path, prefix, strlen(prefix)) == 0) unlink(t->sources[i].path);
-    free(prefix);
 }

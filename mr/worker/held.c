@@ -113,14 +113,13 @@ static void answer_adoptions(struct worker *w)
 {
     for (size_t i = 0; i < w->adoptions_n;) {
         struct adoption *a = &w->adoptions[i];
-        struct buf b = {0};
+        SCOPED_BUF b = {0};
         if (!a->over) {
             i++;
             continue;
         }
         put_slice16(&b, slice_str(a->dir));
         while (a->asked--) mr__worker_send(w, MR_ADOPTED, &b);
-        buf_free(&b);
         mr__worker_forget_adoption(w, i);
     }
 }
@@ -129,7 +128,7 @@ static void answer_adoptions(struct worker *w)
  * its being said. */
 void mr__worker_tell(struct worker *w)
 {
-    struct buf b = {0};
+    SCOPED_BUF b = {0};
     if (!w->welcome || !w->fit) return;
     for (; w->told < w->held_n && conn_queued(w->conn) < QUEUE_MAX; w->told++) {
         const struct held *h = &w->held[w->told];
@@ -138,7 +137,6 @@ void mr__worker_tell(struct worker *w)
         put_bytes(&b, buf_slice(&h->result));
         mr__worker_send(w, MR_HELD, &b);
     }
-    buf_free(&b);
     if (w->told < w->held_n) return; /* on_drained() */
     answer_adoptions(w);
     if (w->beats) return;

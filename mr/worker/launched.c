@@ -161,15 +161,6 @@ static char *locate_job(const char *path)
 
 #define ENVIRONMENT_MAX (16U * MIB)
 
-static bool is_live(const char *directory)
-{
-    struct job_look look;
-    if (mr__jobdir_look(directory, &look) < 0) return false;
-    bool live = look.state == JOB_LIVE;
-    mr__look_free(&look);
-    return live;
-}
-
 static bool may_write(const char *directory)
 {
     if (access(directory, W_OK) == 0) return true;
@@ -184,7 +175,7 @@ static bool has_input(char *const *arguments, const char *directory)
     struct moved moved = mr__moved(arguments[LAUNCHED_JOB], directory);
     SCOPED_TEXT path = mr__repath(arguments[LAUNCHED_INPUT], &moved);
     int err = access(path, R_OK) < 0 ? -errno : 0;
-    if (err && is_live(directory))
+    if (err && mr__jobdir_state(directory) == JOB_LIVE)
         mr__worker_report("cannot read the input %s: %s; is the filesystem mounted there?", path, err_text(err));
     return err == 0;
 }
@@ -230,7 +221,7 @@ static bool receive_secrets(bool needs_key)
 static bool find_key(const char *directory)
 {
     if (mr__job_key_find(directory)) return true;
-    if (is_live(directory))
+    if (mr__jobdir_state(directory) == JOB_LIVE)
         mr__worker_report("cannot read the job's key in %s; run the workers as the job's user, or use --identity",
                           directory);
     return false;

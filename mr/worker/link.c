@@ -75,13 +75,12 @@ static void take_job(struct worker *w, struct job *j)
 /* The executor starts with the coordinator's environment. Without one, the coordinator compares digests. */
 static void settle_environment(struct worker *w)
 {
-    struct buf b = {0};
+    SCOPED_BUF b = {0};
     if (!w->environment && mr__job_has_user_code(&w->job)) {
         struct environment_digest digest = mr__environment_digest(&w->job);
         put_u32(&b, digest.all);
         put_u32(&b, digest.used);
         mr__worker_send(w, MR_DIGEST, &b);
-        buf_free(&b);
     }
     mr__runner_environment(w->runner, w->environment);
     w->environment = NULL;

@@ -12,6 +12,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/scoped.h"
 #include "mr/job/msg.h"
 #include "mr/job/excerpts.h"
 #include "mr/worker/worker.h"
@@ -243,7 +244,7 @@ static void on_exited(void *arg, int64_t status, int signum)
 {
     struct process *p = arg;
     struct runner *x = p->runner;
-    char *why;
+    SCOPED_TEXT why = NULL;
 
     on_out(p); /* it may have told its result before it ended */
     if (signum)
@@ -255,7 +256,6 @@ static void on_exited(void *arg, int64_t status, int signum)
         tell_failed(x, why);
     else
         let_go(x);
-    free(why);
 }
 
 static int open_pipes(int to[2], int from[2], int err[2])
@@ -314,12 +314,10 @@ static int start_process(struct runner *x)
 
 static int send_job(struct runner *x)
 {
-    struct buf b = {0};
+    SCOPED_BUF b = {0};
     put_slice32(&b, slice_str(x->o.dir));
     mr__job_encode(&b, x->o.job);
-    int rc = mr__exec_send(x->process->in, MR_EXEC_JOB, buf_slice(&b));
-    buf_free(&b);
-    return rc;
+    return mr__exec_send(x->process->in, MR_EXEC_JOB, buf_slice(&b));
 }
 
 /* It takes several looks: of the time in which we stood still, as when the machine slept, only one is counted. */
@@ -330,15 +328,14 @@ static void on_timeout(struct timer *t)
         look_again(x);
         return;
     }
-    char *why = str_printf("it made no progress for %llu s and was killed (--task-timeout)",
-                           (unsigned long long)(x->o.job->task_timeout_ns / NS_PER_S));
+    SCOPED_TEXT why = str_printf("it made no progress for %llu s and was killed (--task-timeout)",
+                                 (unsigned long long)(x->o.job->task_timeout_ns / NS_PER_S));
     tell_failed(x, why);
-    free(why);
 }
 
 void mr__runner_start(struct runner *x, const struct task *t)
 {
-    struct buf b = {0};
+    SCOPED_BUF b = {0};
     int rc = 0;
 
     check(!x->busy);
@@ -353,12 +350,10 @@ void mr__runner_start(struct runner *x, const struct task *t)
         buf_clear(&x->process->tail);
         mr__task_encode(&b, t);
         rc = mr__exec_send(x->process->in, MR_EXEC_TASK, buf_slice(&b));
-        buf_free(&b);
     }
     if (rc == 0 || rc == -EPIPE) return; /* EPIPE: it has just died, on_exited() tells how */
-    char *why = str_printf("cannot start a process for the task: %s", err_text(rc));
+    SCOPED_TEXT why = str_printf("cannot start a process for the task: %s", err_text(rc));
     tell_failed(x, why);
-    free(why);
 }
 
 void mr__runner_cancel(struct runner *x)

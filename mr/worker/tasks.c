@@ -108,7 +108,7 @@ static int take_locate(struct worker *w, struct slice payload)
     struct reader r = reader_of(payload);
     struct slice name = get_slice16(&r);
     struct locality locality;
-    struct buf b = {0};
+    SCOPED_BUF b = {0};
     if (!reader_done(&r)) return -EBADMSG;
     SCOPED_TEXT path = mr__str(name);
     mr__repath_in(&path, &w->moved);
@@ -116,7 +116,6 @@ static int take_locate(struct worker *w, struct slice payload)
     put_u64(&b, is_known ? locality.cluster : 0);
     put_u64(&b, is_known ? locality.reader : 0);
     mr__worker_send(w, MR_READER, &b);
-    buf_free(&b);
     return 0;
 }
 

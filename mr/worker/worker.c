@@ -31,12 +31,10 @@
 /* The same files under the same names: this boot, this user, this mount namespace. */
 char *mr__this_host(void)
 {
-    char *boot = boot_id();
+    SCOPED_TEXT boot = boot_id();
     struct stat st = {0};
     (void)!stat("/proc/self/ns/mnt", &st);
-    char *host = str_printf("%s-%u-%llx", boot ? boot : "unknown", (unsigned)geteuid(), (unsigned long long)st.st_ino);
-    free(boot);
-    return host;
+    return str_printf("%s-%u-%llx", boot ? boot : "unknown", (unsigned)geteuid(), (unsigned long long)st.st_ino);
 }
 
 /* Where other machines fetch from. A coordinator at a unix socket is on this machine, and so are all its workers. */
@@ -140,7 +138,7 @@ int mr__worker_session(const struct worker_setup *setup, char **place)
 {
     const struct mr_worker_options *o = &setup->options;
     struct worker w = {.setup = setup, .o = o, .place = *place, .list = -1, .code = MR_EXIT_FAILED};
-    struct buf why = {0};
+    SCOPED_BUF why = {0};
     int lock;
 
     w.loop = mr__loop_new();
@@ -174,7 +172,6 @@ int mr__worker_session(const struct worker_setup *setup, char **place)
         if (!w.stopped) io_loop_run(w.loop);
         mr__worker_explain_absence(&w);
     }
-    buf_free(&why);
     worker_free(&w);
     io_expect_dial_errors(NULL);
     *place = w.place;

@@ -206,7 +206,6 @@ static void journal(struct slice in)
 {
     struct buf raw = {0}, once = {0};
     char path[64];
-    uint32_t epochs;
     put_bytes(&raw, in);
     for (size_t at = 0; at + 8 <= raw.n;) {
         uint32_t n = load_u32(raw.p + at);
@@ -216,7 +215,7 @@ static void journal(struct slice in)
     }
     if (raw.n == 0) return;
     file_of(raw.p, raw.n, path);
-    check(mr__journal_read(job_dir(path), put_again, &once, &epochs) == 0 && epochs == 1);
+    check(mr__journal_read(job_dir(path), put_again, &once) == 0);
     check(once.n <= raw.n && memcmp(once.p ? once.p : raw.p, raw.p, once.n) == 0);
     buf_free(&once);
     buf_free(&raw);

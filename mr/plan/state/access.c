@@ -201,12 +201,9 @@ int mr__access_replace_directory(const struct mr_result *result, const char *out
 {
     struct stat wanted;
     SCOPED_TEXT old = str_printf("%s/%s", output, result->name);
-    int rc = 0;
-    if (lstat(old, &wanted) == 0 && S_ISDIR(wanted.st_mode)) {
-        wanted.st_mode = apply_choice(wanted.st_mode, result);
-        rc = copy_directory_access(old, &wanted, fresh, why);
-    }
-    return rc;
+    if (lstat(old, &wanted) < 0 || !S_ISDIR(wanted.st_mode)) return 0;
+    wanted.st_mode = apply_choice(wanted.st_mode, result);
+    return copy_directory_access(old, &wanted, fresh, why);
 }
 
 /* Returns true if root works in a directory of another user, and then sets *st to that of the parent of `path`. */

@@ -2,7 +2,6 @@
 #include "mr/plan/state/chain.h"
 
 #include <fcntl.h>
-#include <stdlib.h>
 #include <unistd.h>
 
 #include "mr/plan/state/jobdir.h"
@@ -15,8 +14,7 @@ uint32_t mr__chain_done(const char *path, uint32_t jobs)
 {
     for (; jobs > 0; jobs--) {
         SCOPED_TEXT output = mr__chain_output(path, jobs - 1);
-        bool present = access(output, F_OK) == 0;
-        if (present) break;
+        if (access(output, F_OK) == 0) break;
     }
     return jobs;
 }
@@ -24,14 +22,8 @@ uint32_t mr__chain_done(const char *path, uint32_t jobs)
 char *mr__chain_live_job(const char *output)
 {
     SCOPED_BUF why = {0};
-    struct job_look look = {0};
-    char *path = mr__jobdir_find(output, &why);
-    if (path && (mr__jobdir_look(path, &look) < 0 || look.state != JOB_LIVE)) {
-        free(path);
-        path = NULL;
-    }
-    mr__look_free(&look);
-    return path;
+    SCOPED_TEXT path = mr__jobdir_find(output, &why);
+    return path && mr__jobdir_state(path) == JOB_LIVE ? str_printf("%s", path) : NULL;
 }
 
 bool mr__chain_read(const char *path, struct chainfile *out)

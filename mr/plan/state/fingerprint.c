@@ -17,31 +17,26 @@
 #define RECORD_BYTES (HASHES_BYTES + 1)
 #define RULES        5 /* Release 0.14.0 wrote 4. */
 
-struct fingerprint {
-    uint64_t hash;
-};
-
 struct fingerprints {
-    struct fingerprint map, reduce;
+    uint64_t map, reduce;
 };
 
 static void add_file(void *arg, const char *word, const char *path)
 {
-    struct fingerprint *f = arg;
-    struct buf bytes = {0};
+    uint64_t *hash = arg;
+    SCOPED_BUF bytes = {0};
     struct stat st;
     if (stat(path, &st) < 0) return;
     if ((size_t)st.st_size > HASHED_BYTES || file_read(path, HASHED_BYTES, &bytes) < 0) {
         put_i64(&bytes, st.st_size);
         put_i64(&bytes, mr__mtime(&st));
     }
-    f->hash = hash64(f->hash, bytes.p, bytes.n);
-    buf_free(&bytes);
+    *hash = hash64(*hash, bytes.p, bytes.n);
 }
 
-static void add_program(struct fingerprint *f, const char *program, const char *cwd)
+static void add_program(uint64_t *hash, const char *program, const char *cwd)
 {
-    if (program && !mr__program_is_built_in(program)) mr__script_files(program, cwd, add_file, f);
+    if (program && !mr__program_is_built_in(program)) mr__script_files(program, cwd, add_file, hash);
 }
 
 /* Any other shipped file may be a module or table that the mapper reads. */
@@ -53,10 +48,10 @@ static bool only_reducer_names(const struct job *j, const char *name)
 /* Names count inside a directory. Python rewrites its caches whenever someone tries the package out. */
 static int add_entry(void *arg, const struct mr_tree_entry *e)
 {
-    struct fingerprint *f = arg;
+    uint64_t *hash = arg;
     if (strstr(e->suffix, "/__pycache__")) return 0;
-    f->hash = hash64(f->hash, e->suffix, strlen(e->suffix));
-    if (!e->is_directory) add_file(f, e->path, e->path);
+    *hash = hash64(*hash, e->suffix, strlen(e->suffix));
+    if (!e->is_directory) add_file(hash, e->path, e->path);
     return 0;
 }
 
@@ -84,9 +79,9 @@ static void compare_epoch(const struct fingerprints *now, const char *path, uint
     SCOPED_TEXT programs = str_printf("%s/epoch-%u/programs", path, epoch);
     SCOPED_BUF record = {0};
     if (file_read(programs, RECORD_BYTES, &record) == 0 && record.n >= HASHES_BYTES) {
-        bool map = load_u64(record.p) != now->map.hash;
+        bool map = load_u64(record.p) != now->map;
         if (map) valid->map = epoch + 1;
-        if (map || load_u64(record.p + sizeof(uint64_t)) != now->reduce.hash) valid->reduce = epoch + 1;
+        if (map || load_u64(record.p + sizeof(uint64_t)) != now->reduce) valid->reduce = epoch + 1;
         if (record.n < RECORD_BYTES || record.p[HASHES_BYTES] != RULES) valid->rules = epoch + 1;
     }
 }
@@ -103,8 +98,8 @@ int mr__fingerprint_record(const struct job *j, const struct jobdir *d, struct b
 {
     struct fingerprints now = fingerprints_of(j);
     uint8_t record[RECORD_BYTES] = {[HASHES_BYTES] = RULES};
-    store_u64(record, now.map.hash);
-    store_u64(record + sizeof(uint64_t), now.reduce.hash);
+    store_u64(record, now.map);
+    store_u64(record + sizeof(uint64_t), now.reduce);
     int rc = mr__write_new(d->own, "programs", slice_of(record, sizeof record));
     if (rc < 0) buf_printf(why, "cannot write to the job's directory %s: %s", d->path, err_text(rc));
     return rc;
@@ -112,17 +107,17 @@ int mr__fingerprint_record(const struct job *j, const struct jobdir *d, struct b
 
 uint64_t mr__fingerprint_recipe(const struct job *j)
 {
-    struct fingerprint f = {.hash = mr__job_command_hash(j)};
+    uint64_t hash = mr__job_command_hash(j);
     for (uint32_t i = 0; i < j->files.count; i++) {
         SCOPED_TEXT path = mr__shipped_path(j, i);
-        f.hash = hash64(f.hash, basename(path), strlen(basename(path)));
-        mr__tree_walk(path, add_entry, &f, NULL);
+        hash = hash64(hash, basename(path), strlen(basename(path)));
+        mr__tree_walk(path, add_entry, &hash, NULL);
     }
-    return f.hash | 1;
+    return hash | 1;
 }
 
 struct scripts {
-    struct fingerprint found;
+    uint64_t found;
     const char *first_argument; /* It is the script of an interpreter. */
 };
 
@@ -140,5 +135,5 @@ uint64_t mr__fingerprint_scripts(const struct job *j)
     struct scripts s = {.first_argument = words[1] ? words[1] : ""};
     mr__script_files(j->map, mr__shipped_search_root(j), add_script, &s);
     free(words);
-    return s.found.hash;
+    return s.found;
 }

@@ -67,7 +67,7 @@ static bool is_jobdir_name(const char *name)
 
 struct job_site mr__jobdir_site(const char *path)
 {
-    char *dir = parent_of(path);
+    SCOPED_TEXT dir = parent_of(path);
     struct stat st;
     size_t n = strlen(dir);
     while (n > 1 && dir[n - 1] == '/') dir[--n] = 0;
@@ -76,7 +76,6 @@ struct job_site mr__jobdir_site(const char *path)
         s = mr__jobdir_site(dir);
     else if (stat(dir, &st) == 0)
         s = (struct job_site){st.st_dev, st.st_ino};
-    free(dir);
     return s;
 }
 
@@ -95,27 +94,20 @@ const char *mr__jobdir_id(const char *path)
 uint64_t mr__jobdir_inode(const char *dir, const char *name)
 {
     struct stat st;
-    char *path = str_printf("%s/%s", dir, name);
-    uint64_t ino = lstat(path, &st) == 0 ? st.st_ino : 0;
-    free(path);
-    return ino;
+    SCOPED_TEXT path = str_printf("%s/%s", dir, name);
+    return lstat(path, &st) == 0 ? st.st_ino : 0;
 }
 
 static int rename_in(const char *dir, const char *from, const char *to)
 {
-    char *a = str_printf("%s/%s", dir, from), *b = str_printf("%s/%s", dir, to);
-    int rc = rename(a, b) < 0 ? -errno : 0;
-    free(a);
-    free(b);
-    return rc;
+    SCOPED_TEXT a = str_printf("%s/%s", dir, from), b = str_printf("%s/%s", dir, to);
+    return rename(a, b) < 0 ? -errno : 0;
 }
 
 static int mkdir_in(const char *dir, const char *name)
 {
-    char *path = str_printf("%s/%s", dir, name);
-    int rc = mkdir(path, 0777) < 0 ? -errno : 0;
-    free(path);
-    return rc;
+    SCOPED_TEXT path = str_printf("%s/%s", dir, name);
+    return mkdir(path, 0777) < 0 ? -errno : 0;
 }
 
 /* ---- looking ---- */
@@ -163,10 +155,8 @@ static int list_names(const char *path, struct names *out)
 static bool is_output(const char *path, uint64_t inode)
 {
     struct stat st;
-    char *output = inode && is_jobdir_name(basename(path)) ? mr__jobdir_output_here(path) : NULL;
-    bool is_same = output && lstat(output, &st) == 0 && st.st_ino == inode;
-    free(output);
-    return is_same;
+    SCOPED_TEXT output = inode && is_jobdir_name(basename(path)) ? mr__jobdir_output_here(path) : NULL;
+    return output && lstat(output, &st) == 0 && st.st_ino == inode;
 }
 
 /* The token's inode is read before the journals, which name a new output before it gets the token's name. So what they
@@ -174,22 +164,19 @@ static bool is_output(const char *path, uint64_t inode)
 static enum job_state state_of(const char *path, const struct names *n)
 {
     struct known k = {0};
-    uint32_t epochs;
     if (n->result || is_output(path, n->announced)) return JOB_DONE;
     if (n->over) return JOB_CANCELLED;
-    char *token = str_printf("out-%u", n->epoch);
+    SCOPED_TEXT token = str_printf("out-%u", n->epoch);
     uint64_t ino = n->token ? mr__jobdir_inode(path, token) : 0;
-    bool published = mr__journal_read(path, learn, &k, &epochs) == 0 && k.any;
+    bool published = mr__journal_read(path, learn, &k) == 0 && k.any;
     if (n->token) published = published && ino && !is_token(&k, ino) && mr__jobdir_inode(path, token) == ino;
-    free(token);
     return published ? JOB_DONE : n->token ? JOB_LIVE : JOB_UNBORN;
 }
 
 static char *line_of(const char *path, uint32_t epoch, const char *name)
 {
-    char *file = str_printf("%s/epoch-%u/%s", path, epoch, name), *line = file_first_line(file);
-    free(file);
-    return line;
+    SCOPED_TEXT file = str_printf("%s/epoch-%u/%s", path, epoch, name);
+    return file_first_line(file);
 }
 
 static char *maker_of(const char *path)
@@ -220,6 +207,14 @@ int mr__jobdir_look(const char *path, struct job_look *out)
     return 0;
 }
 
+enum job_state mr__jobdir_state(const char *path)
+{
+    struct job_look look;
+    enum job_state state = mr__jobdir_look(path, &look) < 0 ? JOB_CANCELLED : look.state;
+    mr__look_free(&look);
+    return state;
+}
+
 void mr__look_free(struct job_look *l)
 {
     free(l->owner);
@@ -233,9 +228,8 @@ int mr__jobdir_each(const char *dir, void (*each)(void *arg, const char *path), 
     LISTING(d, dir);
     while (listing_next(&d)) {
         if (!is_jobdir_name(d.name)) continue;
-        char *path = str_printf("%s%s%s", dir, dir[0] && dir[strlen(dir) - 1] == '/' ? "" : "/", d.name);
+        SCOPED_TEXT path = str_printf("%s%s%s", dir, dir[0] && dir[strlen(dir) - 1] == '/' ? "" : "/", d.name);
         each(arg, path);
-        free(path);
     }
     return d.err;
 }
@@ -251,12 +245,9 @@ uint32_t mr__jobdir_last_epoch(const char *path)
 
 char *mr__jobdir_output(const char *path)
 {
-    char *file = str_printf("%s/output", path), *output = NULL;
-    struct buf b = {0};
-    if (file_read(file, OUTPUT_MAX, &b) == 0 && b.n) output = mr__str(buf_slice(&b));
-    buf_free(&b);
-    free(file);
-    return output;
+    SCOPED_TEXT file = str_printf("%s/output", path);
+    SCOPED_BUF b = {0};
+    return file_read(file, OUTPUT_MAX, &b) == 0 && b.n ? mr__str(buf_slice(&b)) : NULL;
 }
 
 char *mr__jobdir_output_here(const char *path)
@@ -301,17 +292,16 @@ static void consider(void *arg, const char *path)
 
 char *mr__jobdir_find(const char *job, struct buf *why)
 {
-    struct buf no_name = {0};
+    SCOPED_BUF no_name = {0};
     char *path = mr__output_path(job);
     struct search s = {0};
 
     if (is_jobdir_name(basename(path)) && access(path, F_OK) == 0) return path;
-    char *any = mr__jobdir_path(job, "", &no_name);
+    SCOPED_TEXT any = mr__jobdir_path(job, "", &no_name);
     if (any) {
-        char *parent = parent_of(any);
+        SCOPED_TEXT parent = parent_of(any);
         s.prefix = basename(any);
         mr__jobdir_each(parent, consider, &s);
-        free(parent);
     }
     if (!s.best && !strchr(job, '/')) {
         s.prefix = NULL;
@@ -327,8 +317,6 @@ char *mr__jobdir_find(const char *job, struct buf *why)
         buf_printf(why,
                    "there is no job '%s'; give its output, its directory (.NAME.mr-ID), or its ID from the output's parent directory",
                    job);
-    buf_free(&no_name);
-    free(any);
     free(path);
     return s.best;
 }
@@ -349,15 +337,11 @@ static int remove_tree(const char *path)
 
 int mr__jobdir_abolish(const char *path, uint32_t epoch)
 {
-    char *from = str_printf("out-%u", epoch), *to = str_printf("over-%u", epoch);
+    SCOPED_TEXT from = str_printf("out-%u", epoch), to = str_printf("over-%u", epoch);
     struct known k = {0};
-    uint32_t epochs;
     int rc = rename_in(path, from, to);
     if (rc == -ENOENT) rc = -ESTALE;
-    if (rc == 0 && mr__journal_read(path, learn, &k, &epochs) == 0 && !is_token(&k, mr__jobdir_inode(path, to)))
-        rc = -EALREADY;
-    free(from);
-    free(to);
+    if (rc == 0 && mr__journal_read(path, learn, &k) == 0 && !is_token(&k, mr__jobdir_inode(path, to))) rc = -EALREADY;
     if (rc < 0 && rc != -EALREADY) return rc;
     int removed = remove_tree(path);
     if (removed == 0) removed = file_sync_parent(path);
@@ -402,21 +386,14 @@ struct sweep {
 
 static void count_entry(void *tasks, const struct journal_entry *e) { *(size_t *)tasks += e->kind == JOURNAL_DONE; }
 
-static void count_tasks(void *tasks, const char *path)
-{
-    uint32_t epochs;
-    mr__journal_read(path, count_entry, tasks, &epochs);
-}
+static void count_tasks(void *tasks, const char *path) { mr__journal_read(path, count_entry, tasks); }
 
 /* A coordinator of another machine, boot or container has stopped if it has said why, or has long been silent. */
 static bool has_stopped(const char *path, const struct job_look *look)
 {
     if (look->state != JOB_LIVE || mr__owner_alive(look->owner)) return false;
-    char *own = str_printf("%s/epoch-%u", path, look->epoch), *beat = str_printf("%s/beat", own);
-    bool stopped = mr__owner_dead(look->owner) || mr__jobdir_inode(own, "failed") || is_older(beat, SILENCE_S);
-    free(beat);
-    free(own);
-    return stopped;
+    SCOPED_TEXT own = str_printf("%s/epoch-%u", path, look->epoch), beat = str_printf("%s/beat", own);
+    return mr__owner_dead(look->owner) || mr__jobdir_inode(own, "failed") || is_older(beat, SILENCE_S);
 }
 
 bool mr__jobdir_discard(const char *path, const char *workdir)
@@ -469,13 +446,11 @@ static void sweep_one(void *arg, const char *path)
 /* Returns the job that it has kept, or NULL. The caller frees it. */
 static char *sweep(const char *path, const char *workdir, void (*visit)(void *arg, const char *path))
 {
-    char *parent = parent_of(path);
+    SCOPED_TEXT parent = parent_of(path);
     const char *name = basename(path);
-    char *prefix = mr__str(slice_of(name, strlen(name) - strlen(mr__jobdir_id(path))));
+    SCOPED_TEXT prefix = mr__str(slice_of(name, strlen(name) - strlen(mr__jobdir_id(path))));
     struct sweep s = {.prefix = prefix, .workdir = workdir};
     mr__jobdir_each(parent, visit, &s);
-    free(prefix);
-    free(parent);
     return s.kept;
 }
 
@@ -504,10 +479,8 @@ static void visit_if_stopped(void *arg, const char *path)
 
 void mr__jobdir_each_stopped(const char *output, void (*each)(void *arg, const char *path), void *arg)
 {
-    char *parent = parent_of(output), *prefix = str_printf(".%s.mr-", basename(output));
+    SCOPED_TEXT parent = parent_of(output), prefix = str_printf(".%s.mr-", basename(output));
     mr__jobdir_each(parent, visit_if_stopped, &(struct stopped_search){prefix, each, arg});
-    free(prefix);
-    free(parent);
 }
 
 /* ---- making and taking ---- */
@@ -515,8 +488,9 @@ void mr__jobdir_each_stopped(const char *output, void (*each)(void *arg, const c
 static int open_own(struct jobdir *d, uint64_t token)
 {
     struct journal_entry first = {.kind = JOURNAL_EPOCH, .inode = token};
-    char *journal = str_printf("%s/journal", d->own), *beat = str_printf("%s/beat", d->own), *owner = mr__owner_text();
-    struct buf b = {0};
+    SCOPED_TEXT journal = str_printf("%s/journal", d->own), beat = str_printf("%s/beat", d->own),
+                owner = mr__owner_text();
+    SCOPED_BUF b = {0};
     int rc = mkdir(d->own, 0777) < 0 ? -errno : 0;
 
     if (rc == 0) rc = mr__write_new(d->own, "owner", slice_str(owner));
@@ -525,21 +499,15 @@ static int open_own(struct jobdir *d, uint64_t token)
     mr__journal_put(&b, &first);
     if (rc == 0) rc = mr__jobdir_append(d, buf_slice(&b));
     if (rc == 0) rc = file_sync_directory(d->own);
-    buf_free(&b);
-    free(journal);
-    free(beat);
-    free(owner);
     return rc;
 }
 
 /* "now" is for people, it points to the last one that took the job. */
 static void point_now(const struct jobdir *d)
 {
-    char *temp = str_printf("%s/now-%u", d->path, d->epoch), *now = str_printf("%s/now", d->path);
+    SCOPED_TEXT temp = str_printf("%s/now-%u", d->path, d->epoch), now = str_printf("%s/now", d->path);
     bool first = d->epoch == 0 && symlink(basename(d->own), now) == 0;
     if (!first && symlink(basename(d->own), temp) == 0 && rename(temp, now) < 0) unlink(temp);
-    free(temp);
-    free(now);
 }
 
 static struct jobdir jobdir_of(const char *path, const char *output, uint32_t epoch)
@@ -571,12 +539,10 @@ void mr__jobdir_close(struct jobdir *d)
 /* The link leads nowhere, which makes grep -R and cp -L fail. The description inherits its time, when the job began. */
 static void drop_maker(const struct jobdir *d)
 {
-    char *link = str_printf("%s/maker", d->path), *description = str_printf("%s/job", d->path);
+    SCOPED_TEXT link = str_printf("%s/maker", d->path), description = str_printf("%s/job", d->path);
     struct stat st;
     if (lstat(link, &st) == 0 && utimensat(AT_FDCWD, description, (struct timespec[]){st.st_mtim, st.st_mtim}, 0) == 0)
         unlink(link);
-    free(description);
-    free(link);
 }
 
 int mr__jobdir_complete(struct jobdir *d)
@@ -601,10 +567,8 @@ int mr__jobdir_complete(struct jobdir *d)
 
 static int name_maker(struct jobdir *d)
 {
-    char *link = str_printf("%s/maker", d->path), *owner = mr__owner_text();
+    SCOPED_TEXT link = str_printf("%s/maker", d->path), owner = mr__owner_text();
     int rc = symlink(owner, link) == 0 ? 0 : mr__jobdir_complete(d); /* The filesystem may have no such links. */
-    free(owner);
-    free(link);
     return rc;
 }
 
@@ -651,8 +615,8 @@ int mr__jobdir_announce(const struct jobdir *d, uint64_t inode)
 
 int mr__jobdir_take(const char *path, uint32_t epoch, struct jobdir *out, struct buf *why)
 {
-    char *from = str_printf("out-%u", epoch), *to = str_printf("out-%u", epoch + 1);
-    char *name = mr__jobdir_output(path);
+    SCOPED_TEXT from = str_printf("out-%u", epoch), to = str_printf("out-%u", epoch + 1);
+    SCOPED_TEXT name = mr__jobdir_output(path);
     int rc = epoch + 1 >= MR_EPOCHS_MAX ? -EOVERFLOW : name ? 0 : QE_CORRUPT;
 
     *out = (struct jobdir){.journal = -1, .beat = -1};
@@ -673,9 +637,6 @@ int mr__jobdir_take(const char *path, uint32_t epoch, struct jobdir *out, struct
     else if (rc != -EALREADY)
         buf_printf(why, "cannot take over the job %s: %s", path, rc == -ESTALE ? "another coordinator took it first" : err_text(rc));
     if (rc < 0) mr__jobdir_close(out);
-    free(from);
-    free(to);
-    free(name);
     return rc;
 }
 
@@ -696,9 +657,8 @@ int mr__jobdir_mine(const struct jobdir *d)
     struct stat st;
     int rc = d->above ? mr__jobdir_mine(d->above) : 0;
     if (rc < 0) return rc;
-    char *token = str_printf("%s/out-%u", d->path, d->epoch);
+    SCOPED_TEXT token = str_printf("%s/out-%u", d->path, d->epoch);
     if (lstat(token, &st) < 0) rc = -errno;
-    free(token);
     return rc == -ENOENT || rc == -ENOTDIR ? -ESTALE : rc;
 }
 
@@ -714,12 +674,9 @@ int mr__jobdir_beat(struct jobdir *d)
 void mr__jobdir_supersede(const char *output)
 {
     SCOPED_BUF unused = {0};
-    struct job_look look = {0};
-    char *path = mr__jobdir_find(output, &unused);
-    bool is_done = path && mr__jobdir_look(path, &look) == 0 && look.state == JOB_DONE;
+    SCOPED_TEXT path = mr__jobdir_find(output, &unused);
+    bool is_done = path && mr__jobdir_state(path) == JOB_DONE;
     if (is_done && !mr__jobdir_inode(path, SUPERSEDED)) mr__write_new(path, SUPERSEDED, slice_str(""));
-    mr__look_free(&look);
-    free(path);
 }
 
 bool mr__jobdir_is_superseded(const char *job, const char *path)

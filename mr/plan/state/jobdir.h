@@ -87,6 +87,7 @@ struct job_look {
     char *owner, *address, *beat;      /* of that epoch's coordinator; NULL where there is none */
 };
 int mr__jobdir_look(const char *path, struct job_look *out);       /* -ENOENT: there is no such job */
+enum job_state mr__jobdir_state(const char *path);                 /* one that cannot be read counts as cancelled */
 bool mr__jobdir_stillborn(const char *path, const struct job_look *l); /* unborn, and whoever was making it is gone */
 /* Gives a brief job that runs the time to end, or to become an ordinary one. */
 void mr__jobdir_await_birth(const char *path);

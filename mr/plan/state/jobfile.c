@@ -174,7 +174,7 @@ void mr__jobfile_free(struct jobfile *f)
 /* Bytes of `path` that name its mount point, if that is known. */
 static size_t mount_point(const char *path, bool *known)
 {
-    char *name = str_printf("%s", path);
+    SCOPED_TEXT name = str_printf("%s", path);
     size_t n = strlen(name);
     struct statx st;
 
@@ -183,7 +183,6 @@ static size_t mount_point(const char *path, bool *known)
         while (n && name[--n] != '/') continue;
         name[n] = 0;
     }
-    free(name);
     return n < strlen(path) ? n : 0;
 }
 

@@ -83,20 +83,17 @@ static int list_epochs(const char *job, uint32_t **out, size_t *n)
     return d.err;
 }
 
-int mr__journal_read(const char *job, void (*each)(void *arg, const struct journal_entry *e), void *arg,
-                     uint32_t *epochs)
+int mr__journal_read(const char *job, void (*each)(void *arg, const struct journal_entry *e), void *arg)
 {
     uint32_t *v;
     size_t n;
     int rc = list_epochs(job, &v, &n);
 
-    *epochs = 0;
     for (size_t i = 0; i < n && rc == 0; i++) {
         SCOPED_TEXT path = str_printf("%s/epoch-%u/journal", job, v[i]);
         SCOPED_BUF b = {0};
         struct journal_entry e;
         rc = file_read(path, JOURNAL_MAX, &b);
-        if (rc == 0) ++*epochs;
         if (rc == -ENOENT) rc = 0; /* its coordinator died before it wrote a word */
         for (struct slice all = buf_slice(&b), body;
              rc == 0 && mr__record_take(&all, &body) && DECODE_ALL(code_entry, &e, body);)

@@ -43,8 +43,7 @@ bool mr__record_take(struct slice *in, struct slice *body);
 
 void mr__journal_put(struct buf *b, const struct journal_entry *e);
 /* Hands out the entries of all journals of a job's directory; what is damaged ends its file. 0, or the error of a file
- * that could not be read. *epochs: how many journals there were. */
-int mr__journal_read(const char *job, void (*each)(void *arg, const struct journal_entry *e), void *arg,
-                     uint32_t *epochs);
+ * that could not be read. */
+int mr__journal_read(const char *job, void (*each)(void *arg, const struct journal_entry *e), void *arg);
 
 #endif

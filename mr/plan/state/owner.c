@@ -13,31 +13,26 @@
 /* When the process began, in ticks since the boot; 0: there is no such process. */
 static unsigned long long start_of(pid_t pid)
 {
-    char *path = str_printf("/proc/%d/stat", (int)pid), *line = file_first_line(path);
+    SCOPED_TEXT path = str_printf("/proc/%d/stat", (int)pid), line = file_first_line(path);
     const char *state = proc_stat_field(line, PROC_STAT_STATE), *ticks = proc_stat_field(line, PROC_STAT_START);
     unsigned long long start = state && ticks && *state != 'Z' && *state != 'X' ? strtoull(ticks, NULL, 10) : 0;
 
-    free(line);
-    free(path);
     return start;
 }
 
 /* "BOOT-NAMESPACE": among these processes a pid is one process. */
 static char *this_place(void)
 {
-    char *boot = boot_id();
+    SCOPED_TEXT boot = boot_id();
     struct stat st = {0};
     (void)!stat("/proc/self/ns/pid", &st);
-    char *place = str_printf("%s-%llu", boot ? boot : "unknown", (unsigned long long)st.st_ino);
-    free(boot);
-    return place;
+    return str_printf("%s-%llu", boot ? boot : "unknown", (unsigned long long)st.st_ino);
 }
 
 char *mr__owner_text(void)
 {
-    char *place = this_place(), *text = str_printf("%s %d %llu", place, (int)getpid(), start_of(getpid()));
-    free(place);
-    return text;
+    SCOPED_TEXT place = this_place();
+    return str_printf("%s %d %llu", place, (int)getpid(), start_of(getpid()));
 }
 
 /* Returns false if the process belongs to another boot or pid namespace. */

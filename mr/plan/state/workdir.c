@@ -14,6 +14,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/affix.h"
 #include "mr/plan/state/journal.h"
 #include "mr/util.h"
 #include "util/listing.h"
@@ -21,8 +22,6 @@
 #define PREFIX  "quorumfs-mr-"
 #define GRACE_S 600 /* for a directory without a lock file, and for outputs that somebody may still take over */
 #define TRIES   10
-
-static bool is_ours(const char *name) { return strncmp(name, PREFIX, strlen(PREFIX)) == 0; }
 
 /* Ours, whatever others may have put in its place. */
 static int open_dir(const char *path)
@@ -52,10 +51,9 @@ static int lock_in(int dir)
 /* A descriptor, or -errno. The directory may be a stranger's, and what is there a link or a FIFO. */
 static int open_list(const char *dir)
 {
-    char *path = str_printf("%s/" MR_ESTATE_NAME, dir);
-    int fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC), err = errno;
-    free(path);
-    return fd < 0 ? -err : fd;
+    SCOPED_TEXT path = str_printf("%s/" MR_ESTATE_NAME, dir);
+    int fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    return fd < 0 ? -errno : fd;
 }
 
 bool mr__estate_is_of(const char *dir, const char *job)
@@ -69,7 +67,8 @@ bool mr__estate_is_of(const char *dir, const char *job)
     return mr__record_take(&in, &id) && slice_eq(id, slice_str(job));
 }
 
-bool mr__estate_is_empty(const char *dir)
+/* Returns true if the list names no output, or there is none. */
+static bool has_no_outputs(const char *dir)
 {
     int fd = open_list(dir);
     uint8_t head[4];
@@ -110,7 +109,7 @@ static bool is_dead(const char *path, const char *job, int *lock)
     *lock = lock_in(dir);
     bool dead = *lock == -ENOENT && is_old(dir);
     if (*lock >= 0) {
-        bool kept = !mr__estate_is_empty(path) && !is_old(*lock);
+        bool kept = !has_no_outputs(path) && !is_old(*lock);
         dead = !kept || (job && mr__estate_is_of(path, job));
         if (!dead) close(*lock);
     }
@@ -126,9 +125,8 @@ static void empty(const char *path)
     while (listing_next(&d)) {
         if (strcmp(d.name, "lock") == 0) continue;
         if (unlinkat(d.fd, d.name, 0) == 0) continue;
-        char *below = str_printf("%s/%s", path, d.name);
+        SCOPED_TEXT below = str_printf("%s/%s", path, d.name);
         mr__rmtree(below);
-        free(below);
     }
 }
 
@@ -140,7 +138,7 @@ void mr__workdir_remove(const char *path)
 
 void mr__workdir_leave(const char *path)
 {
-    if (mr__estate_is_empty(path))
+    if (has_no_outputs(path))
         mr__workdir_remove(path);
     else
         mr__estate_tidy(path);
@@ -151,12 +149,11 @@ void mr__workdir_each(const char *base, void (*each)(void *arg, const char *path
     LISTING(d, base);
     while (listing_next(&d)) {
         struct stat st;
-        if (!is_ours(d.name)) continue;
+        if (!str_starts_with(d.name, PREFIX)) continue;
         if (fstatat(d.fd, d.name, &st, AT_SYMLINK_NOFOLLOW) < 0) continue;
         if (!S_ISDIR(st.st_mode) || st.st_uid != geteuid()) continue; /* nothing in it is to be trusted */
-        char *path = str_printf("%s/%s", base, d.name);
+        SCOPED_TEXT path = str_printf("%s/%s", base, d.name);
         each(arg, path);
-        free(path);
     }
 }
 
@@ -173,7 +170,7 @@ void mr__workdir_touch(int lock) { (void)!futimens(lock, NULL); }
 int mr__workdir_take(const char *path, int *lock)
 {
     const char *name = strrchr(path, '/');
-    if (!name || !is_ours(name + 1)) return -EPERM;
+    if (!name || !str_starts_with(name + 1, PREFIX)) return -EPERM;
     int dir = open_dir(path);
     if (dir < 0) return dir;
     *lock = lock_in(dir);
@@ -191,11 +188,10 @@ static int make_one(const char *base, char **path, int *lock)
 
     *lock = -1;
     if (!mkdtemp(dir)) rc = -errno;
-    char *file = str_printf("%s/lock", dir);
+    SCOPED_TEXT file = str_printf("%s/lock", dir);
     if (rc == 0 && (*lock = open(file, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600)) < 0) rc = -errno;
     if (rc == 0 && (flock(*lock, LOCK_EX) < 0 || fstat(*lock, &st) < 0)) rc = -errno;
     if (rc == 0 && st.st_nlink == 0) rc = -EAGAIN;
-    free(file);
     if (rc == 0) {
         *path = dir;
         return 0;
@@ -213,15 +209,13 @@ static char *base_of(const char *base)
 
 void mr__workdir_sweep(const char *base, const char *job)
 {
-    char *dir = base_of(base), *of = job ? str_printf("%s", job) : NULL;
+    SCOPED_TEXT dir = base_of(base), of = job ? str_printf("%s", job) : NULL;
     mr__workdir_each(dir, sweep_one, of);
-    free(dir);
-    free(of);
 }
 
 int mr__workdir_make(const char *base, char **path, int *lock, struct buf *why)
 {
-    char *dir = base_of(base);
+    SCOPED_TEXT dir = base_of(base);
     int rc = -EAGAIN;
 
     mr__workdir_sweep(base, NULL);
@@ -232,6 +226,5 @@ int mr__workdir_make(const char *base, char **path, int *lock, struct buf *why)
     if (rc < 0)
         buf_printf(why, "cannot make a directory for intermediate data in %s: %s (choose another with --workdir)", dir,
                    err_text(rc));
-    free(dir);
     return rc;
 }

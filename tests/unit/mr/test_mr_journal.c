@@ -33,8 +33,7 @@ static void put_journal(uint32_t epoch, struct slice s)
 static struct got read_all(void)
 {
     struct got g = {0};
-    uint32_t epochs;
-    assert_int_equal(mr__journal_read(in_dir("job"), take, &g, &epochs), 0);
+    assert_int_equal(mr__journal_read(in_dir("job"), take, &g), 0);
     return g;
 }
 
@@ -75,8 +74,7 @@ static void history(void **state)
     assert_int_equal(g.v[2].counters.n, 3);
     assert_int_equal(g.v[3].kind, JOURNAL_PUBLISH);
     assert_true(g.v[3].inode == UINT64_MAX);
-    uint32_t epochs;
-    assert_int_equal(mr__journal_read(in_dir("nothing"), take, &g, &epochs), -ENOENT);
+    assert_int_equal(mr__journal_read(in_dir("nothing"), take, &g), -ENOENT);
     mr__rmtree(in_dir("job"));
     buf_free(&b);
     buf_free(&late);

@@ -12,7 +12,7 @@
 
 #include <cmocka.h>
 
-#include "mr/coordinator/face.h"
+#include "mr/coordinator/coord.h"
 #include "mr/sched/sched.h"
 
 #define S NS_PER_S
