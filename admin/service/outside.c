@@ -82,7 +82,8 @@ char *outside_follow(const struct unit_list *settled, int directory, const char 
 /* A record has a line for each path, so a name with a line feed is replaced by its directory. */
 void outside_note(struct unit_list *found, const char *file)
 {
-    SCOPED_TEXT path = str_printf("%.*s", (int)strcspn(file, "\n"), file);
+    SCOPED_TEXT path = str_printf("%s", file);
+    path[strcspn(path, "\n")] = '\0';
     const size_t length = (size_t)(strrchr(path, '/') - path) + 1;
     if (strchr(file, '\n')) path[length] = '\0';
     for (size_t i = 0; i < found->n; i++)
