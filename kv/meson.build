@@ -11,7 +11,7 @@ kv_sources = files(
   'client/nearby_read.c',
   'client/nearby_stage.c',
   'client/path.c',
-  'client/path_walk.c',
+  'client/series.c',
   'client/waiter.c',
   'gateway/calls.c',
   'gateway/change.c',

@@ -1,7 +1,6 @@
 /* kept.c - see kept.h. */
 #include "kv/proto/kept.h"
 
-#include "base/scoped.h"
 #include "base/codec.h"
 #include "base/format.h"
 
@@ -16,20 +15,6 @@ static void code_file(struct codec c, struct kv_kept_file *file)
 
 void kv_kept_file_encode(const struct kv_kept_file *file, struct buf *out) { ENCODE(code_file, file, out); }
 bool kv_kept_file_next(struct reader *in, struct kv_kept_file *out) { return DECODE_NEXT(code_file, out, in); }
-
-int kv_kept_list(struct kv_waiter waiter, struct slice path, struct buf *out)
-{
-    SCOPED_BUF prefix = {0};
-    struct kv_reply page = {0};
-    int err;
-    put_bytes(&prefix, path);
-    if (path.n) put_u8(&prefix, '/');
-    do {
-        const struct kv_op op = {.code = KV_KEPT_LIST, .ino = page.off, .name = buf_slice(&prefix)};
-        err = kv_ask(waiter, &op, &page, out);
-    } while (!err && page.off);
-    return err == -EOPNOTSUPP ? 0 : err;
-}
 
 void kv_kept_explain(struct slice list, const char *copy, void (*emit)(void *ctx, const char *text), void *ctx)
 {

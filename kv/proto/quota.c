@@ -22,20 +22,6 @@ static void code_quota(struct codec c, struct kv_quota *entry)
 void kv_quota_encode(const struct kv_quota *entry, struct buf *out) { ENCODE(code_quota, entry, out); }
 bool kv_quota_next(struct reader *in, struct kv_quota *out) { return DECODE_NEXT(code_quota, out, in); }
 
-int kv_quota_list(struct kv_waiter waiter, uint32_t flags, struct buf *entries, uint64_t *state)
-{
-    struct kv_op op = {.code = KV_QUOTA_LIST, .flags = flags};
-    for (struct kv_reply page;;) {
-        int err = kv_ask(waiter, &op, &page, entries);
-        if (!err && state && !op.off) *state = page.off;
-        if (err || !page.data.n) return err;
-        struct reader in = reader_of(page.data);
-        for (struct kv_quota entry; kv_quota_next(&in, &entry); op.off = entry.account.id)
-            if (entry.account.id <= op.off) return QE_FRAME;
-        if (in.bad) return QE_FRAME;
-    }
-}
-
 struct kv_op kv_op_quota_set(uint64_t id, uint32_t unset, struct fs_limits limit)
 {
     return (struct kv_op){.code = KV_QUOTA_SET,

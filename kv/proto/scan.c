@@ -14,15 +14,3 @@ static void code_item(struct codec c, struct fs_du_item *item)
 
 void kv_scan_item_encode(const struct fs_du_item *item, struct buf *out) { ENCODE(code_item, item, out); }
 bool kv_scan_item_next(struct reader *in, struct fs_du_item *out) { return DECODE_NEXT(code_item, out, in); }
-
-int kv_await_releases(struct kv_waiter waiter, unsigned patience_ms)
-{
-    enum { POLLS = 20 };
-    struct kv_reply reply = {.off = 1};
-    int err = 0;
-    for (unsigned i = 0; i < POLLS && !err && reply.off; i++) {
-        err = kv_ask(waiter, &(struct kv_op){.code = KV_RELEASE_ASK}, &reply, NULL);
-        if (!err && reply.off) err = kv_sleep(waiter, patience_ms * NS_PER_MS / POLLS);
-    }
-    return err;
-}
