@@ -68,7 +68,7 @@ bool mr__estate_is_of(const char *dir, const char *job)
 }
 
 /* Returns true if the list names no output, or there is none. */
-static bool has_no_outputs(const char *dir)
+bool mr__estate_is_empty(const char *dir)
 {
     int fd = open_list(dir);
     uint8_t head[4];
@@ -109,7 +109,7 @@ static bool is_dead(const char *path, const char *job, int *lock)
     *lock = lock_in(dir);
     bool dead = *lock == -ENOENT && is_old(dir);
     if (*lock >= 0) {
-        bool kept = !has_no_outputs(path) && !is_old(*lock);
+        bool kept = !mr__estate_is_empty(path) && !is_old(*lock);
         dead = !kept || (job && mr__estate_is_of(path, job));
         if (!dead) close(*lock);
     }
@@ -138,7 +138,7 @@ void mr__workdir_remove(const char *path)
 
 void mr__workdir_leave(const char *path)
 {
-    if (has_no_outputs(path))
+    if (mr__estate_is_empty(path))
         mr__workdir_remove(path);
     else
         mr__estate_tidy(path);

@@ -27,6 +27,7 @@ void mr__workdir_touch(int lock);      /* its owner lives: to be said so often: 
 /* The list of the outputs in such a directory (worker/estate.h). */
 #define MR_ESTATE_NAME "outputs"
 bool mr__estate_is_of(const char *dir, const char *job);           /* there is a list, and it is of that job */
+bool mr__estate_is_empty(const char *dir);                         /* it names no output, or there is none */
 /* Removes its maker's scratch files. */
 void mr__estate_tidy(const char *dir);
 
