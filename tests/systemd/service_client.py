@@ -91,25 +91,29 @@ def check(path):
     print(f"{len(servers)} servers have replied, one after another")
 
 
-def is_live_server(pid):
-    """The stop command of a unit is no server, and a process that has got SIGKILL does nothing more."""
+def live_server(pid):
+    """Describes it. The stop command of a unit is no server, and a process that has got SIGKILL does nothing more."""
     status = dict(line.partition(":\t")[::2] for line in Path(f"/proc/{pid}/status").read_text().splitlines())
     is_killed = (int(status["SigPnd"], 16) | int(status["ShdPnd"], 16)) >> (signal.SIGKILL - 1) & 1
-    return status["Name"].startswith(("postgres", "nginx", "php-fpm", "mariadbd", "smbd")) and not is_killed
+    if is_killed or not status["Name"].startswith(("postgres", "nginx", "php-fpm", "mariadbd", "smbd")):
+        return None
+    flags = int(Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[6])
+    return f"{status['Name']} in the state {status['State']} with the flags {flags:#x}"
 
 
 def serves(nspawn, address, units):
-    """A frozen unit does not run."""
+    """Returns the evidence that the host serves, or None. A frozen unit does not run."""
     try:
         pid = Path(nspawn).read_text().strip()
         init = Path("/proc", Path(f"/proc/{pid}/task/{pid}/children").read_text().split()[0])
         if f"-- {address}\n" in (init / "net/fib_trie").read_text():
-            return True
+            return "the address"
         groups = (g for unit in units for g in (init / "root/sys/fs/cgroup/system.slice").glob(f"{unit}.service"))
         thawed = (g for g in groups if (g / "cgroup.freeze").read_text() == "0\n")
-        return any(is_live_server(pid) for g in thawed for pid in (g / "cgroup.procs").read_text().split())
+        servers = (live_server(pid) for g in thawed for pid in (g / "cgroup.procs").read_text().split())
+        return next(filter(None, servers), None)
     except (OSError, IndexError):
-        return False
+        return None
 
 
 def watch(work, *services):
@@ -118,10 +122,11 @@ def watch(work, *services):
     while True:
         for address, _, names in (service.partition("=") for service in services):
             units = names.split(",")
-            hosts = [host for host in glob.glob(f"{work}/nspawn?") if serves(host, address, units)]
+            hosts = {host: what for host in glob.glob(f"{work}/nspawn?") if (what := serves(host, address, units))}
             for first, second in itertools.combinations(hosts, 2):
-                if serves(first, address, units):
-                    print(f"TWICE {address} on host{first[-1]} and host{second[-1]}", flush=True)
+                if what := serves(first, address, units):
+                    print(f"TWICE {address} at {time.strftime('%T')} on host{first[-1]} ({what}) and host{second[-1]} "
+                          f"({hosts[second]})", flush=True)
             for host in hosts:
                 if (address, host) not in seen and serves(host, "none", units):
                     seen.add((address, host))
