@@ -33,7 +33,7 @@ bool kv_volume_trial_decode(struct slice data, struct kv_volume_trial *out);
 struct kv_protection_progress {
     uint64_t adopting; /* the directory, or 0 */
     bool is_marking;
-    uint64_t left_bytes; /* see fs_marks_left_bytes() */
+    uint64_t left_bytes;  /* see fs_marks_left_bytes() */
     bool declines_parity; /* The owner has turned it off. */
     bool lacks_reserve;   /* The members have not yet had the space to reserve for beginning parity. */
 };

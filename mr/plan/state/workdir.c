@@ -67,7 +67,6 @@ bool mr__estate_is_of(const char *dir, const char *job)
     return mr__record_take(&in, &id) && slice_eq(id, slice_str(job));
 }
 
-/* Returns true if the list names no output, or there is none. */
 bool mr__estate_is_empty(const char *dir)
 {
     int fd = open_list(dir);
