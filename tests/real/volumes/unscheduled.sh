@@ -74,7 +74,7 @@ rm -r "$M/ann"
 
 say "a rollback to a scheduled snapshot leaves the volume alone, and undelete prefers a manual one"
 echo second | tee "$M/db/table" "$M/app/page"
-expect 7 "/db' stays as it is, because scheduled snapshots" q undelete --replace --from "$daily" "$M"
+expect 7 "/db' stays as it is, because it is a volume that this snapshot omits" q undelete --replace --from "$daily" "$M"
 expect 0 '^second first$' xargs < <(cat "$M/db/table" "$M/app/page")
 expect 1 'name a manual snapshot' q undelete --replace --from "$daily" "$M/db"
 weekly=$(scheduled weekly)
