@@ -91,6 +91,9 @@ def check(path):
     print(f"{len(servers)} servers have replied, one after another")
 
 
+PF_EXITING = 4  # The process has taken its signal, and runs only in the kernel.
+
+
 def live_server(pid):
     """Describes it. The stop command of a unit is no server, and a process that has got SIGKILL does nothing more."""
     status = dict(line.partition(":\t")[::2] for line in Path(f"/proc/{pid}/status").read_text().splitlines())
@@ -98,7 +101,7 @@ def live_server(pid):
     if is_killed or not status["Name"].startswith(("postgres", "nginx", "php-fpm", "mariadbd", "smbd")):
         return None
     flags = int(Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[6])
-    return f"{status['Name']} in the state {status['State']} with the flags {flags:#x}"
+    return None if flags & PF_EXITING else f"{status['Name']} in the state {status['State']} with the flags {flags:#x}"
 
 
 def serves(nspawn, address, units):
